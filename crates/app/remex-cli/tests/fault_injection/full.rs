@@ -14,7 +14,7 @@ use crate::cluster::enable_value_files;
 use crate::fault_injection::disks::{Kind, Mount};
 use crate::fault_injection::run::{self, Context, verify_present};
 use crate::fault_injection::settings::{binary, print};
-use crate::fault_injection::writer::{WriteResult, Writer, client};
+use crate::fault_injection::writer::{BYTES_HEADERS, WriteResult, Writer, client};
 
 const DISK_MIB: u64 = 48;
 /// Size of a file that takes disk space until the test deletes it.
@@ -219,7 +219,8 @@ fn history_yields_before_the_disk_refuses_a_put() {
     let (mut http, mut value) = (client(node.address()), vec![0; 100_000]);
     for number in 0..400 {
         fastrand::fill(&mut value);
-        let reply = http.request("PUT", &format!("/v1/kv/k{}", number % 5), &[], &value).unwrap();
+        let reply =
+            http.request("PUT", &format!("/v1/kv/k{}", number % 5), BYTES_HEADERS, &value).unwrap();
         assert!(reply.status < 300, "put {number}: {}\n{}", reply.text(), node.logs().tail());
     }
     assert_eq!(node.get("/v1/kv/k0?rev=2").unwrap().status, 410);
@@ -237,7 +238,7 @@ fn history_yields_to_the_snapshot_for_a_new_member() {
     let (mut http, mut value) = (client(node.address()), vec![0; 100_000]);
     for _ in 0..130 {
         fastrand::fill(&mut value);
-        assert!(http.request("PUT", "/v1/kv/key", &[], &value).unwrap().status < 300);
+        assert!(http.request("PUT", "/v1/kv/key", BYTES_HEADERS, &value).unwrap().status < 300);
     }
     let address = node.peer_address().to_string();
     let added = cluster.add(&["--join", &address]).unwrap();

@@ -16,6 +16,7 @@ use remex_testkit::wait;
 
 use crate::fault_injection::run::prepare;
 use crate::fault_injection::settings::binary;
+use crate::fault_injection::writer::BYTES_HEADERS;
 
 /// Runs `remex`. Returns the arguments, followed by one line for each sync and rename below `root`.
 fn record(shim: &Shim, cluster: &Cluster, root: &Path, arguments: &str) -> String {
@@ -55,7 +56,7 @@ fn commands_sync_and_rename_in_expected_order() {
     let mut client = cluster.nodes()[0].client();
     for key in 0..100 {
         let value = [0; 16 * 1024].map(|_| fastrand::u8(..));
-        let reply = client.request("PUT", &format!("/v1/kv/{key}"), &[], &value);
+        let reply = client.request("PUT", &format!("/v1/kv/{key}"), BYTES_HEADERS, &value);
         assert_eq!(reply.unwrap().status, 201);
     }
     let root = cluster.directory().canonicalize().unwrap().join("root");

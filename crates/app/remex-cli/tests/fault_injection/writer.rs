@@ -11,6 +11,9 @@ use remex_testkit::http::{Failure, HttpClient, Reply};
 use remex_testkit::random_text;
 use serde_json::Value;
 
+/// The headers for a value of random bytes. Without them, a node refuses bytes that happen to begin like JSON.
+pub(super) const BYTES_HEADERS: &[(&str, &str)] = &[("Content-Type", "application/octet-stream")];
+
 /// Number of keys of one writer.
 const KEYS: usize = 24;
 

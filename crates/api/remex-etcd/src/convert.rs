@@ -1,7 +1,7 @@
 //! Conversions between the messages of etcd and the model that several services need.
 
 use bytes::Bytes;
-use remex_model::{Key, KeyRange, Record, SESSION_ID_MIN, Value};
+use remex_model::{ImportedChange, Key, KeyRange, Record, Revision, SESSION_ID_MIN, Value};
 use serde_json::value::RawValue;
 
 use crate::proto::KeyValue;
@@ -35,6 +35,21 @@ pub(crate) fn range(key: &Bytes, range_end: &Bytes) -> KeyRange {
 pub(crate) fn value(bytes: Bytes) -> Value {
     let json = serde_json::from_slice::<&RawValue>(&bytes).is_ok();
     Value { bytes, json }
+}
+
+/// Returns a put, or a delete if the version is 0. A negative revision becomes too high, so the store refuses it.
+pub(crate) fn imported_change(kv: KeyValue) -> ImportedChange {
+    let mod_revision = Revision(kv.mod_revision.cast_unsigned());
+    let record = (kv.version != 0).then(|| Record {
+        create_revision: Revision(kv.create_revision.cast_unsigned()),
+        mod_revision,
+        version: kv.version.cast_unsigned(),
+        lease: lease(kv.lease),
+        owner: 0,
+        time_ms: 0,
+        value: value(kv.value),
+    });
+    ImportedChange::new(Key::new(kv.key), mod_revision, record)
 }
 
 pub(crate) fn key_value(key: &Key, record: &Record) -> KeyValue {

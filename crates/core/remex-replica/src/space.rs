@@ -84,12 +84,17 @@ impl Capacity {
 
     /// Returns whether the node must free space, because the disk is full or soon will be. A snapshot never causes that.
     pub fn is_short_of_space(self) -> bool {
-        self.free_bytes < self.reserve_with_margin(RESERVE_BYTES)
+        self.free_bytes < self.kept_free_bytes()
+    }
+
+    /// Returns the free space below which [`Self::is_short_of_space`] is true.
+    pub fn kept_free_bytes(self) -> u64 {
+        self.reserve_with_margin(RESERVE_BYTES)
     }
 
     /// Returns the size of the largest new file after which the disk is not full.
     pub(crate) fn file_bytes_max(self) -> u64 {
-        self.free_bytes.saturating_sub(self.reserve_with_margin(RESERVE_BYTES))
+        self.free_bytes.saturating_sub(self.kept_free_bytes())
     }
 
     /// Returns the reserve on this disk, which is smaller on a small disk.

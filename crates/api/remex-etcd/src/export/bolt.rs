@@ -26,7 +26,7 @@ const UNUSED_PART: usize = 16;
 
 /// A database that is being written.
 #[derive(Debug)]
-pub(super) struct Pages<'a> {
+pub(crate) struct Pages<'a> {
     out: BufWriter<&'a File>,
     count: u64,
     /// The root page of each complete bucket.
@@ -35,7 +35,7 @@ pub(super) struct Pages<'a> {
 
 impl<'a> Pages<'a> {
     /// Begins a database in an empty file.
-    pub(super) fn new(file: &'a File) -> io::Result<Self> {
+    pub(crate) fn new(file: &'a File) -> io::Result<Self> {
         let out = BufWriter::with_capacity(64 * PAGE_BYTES, file);
         let mut pages = Self { out, count: 0, buckets: BTreeMap::new() };
         pages.append(META, 0, [&[], &[]])?;
@@ -63,7 +63,7 @@ impl<'a> Pages<'a> {
         Ok(id)
     }
 
-    pub(super) fn add_bucket<T>(&mut self, name: &'static str, tree: Tree<T>) -> io::Result<()> {
+    pub(crate) fn add_bucket<T>(&mut self, name: &'static str, tree: Tree<T>) -> io::Result<()> {
         let root = tree.finish(self)?;
         self.buckets.insert(name, root);
         Ok(())
@@ -84,7 +84,7 @@ impl<'a> Pages<'a> {
     }
 
     /// Writes the list of the buckets, and both headers.
-    pub(super) fn finish(mut self) -> io::Result<()> {
+    pub(crate) fn finish(mut self) -> io::Result<()> {
         let mut names = Tree::<()> { flags: IS_BUCKET, ..Tree::new() };
         for (name, root) in std::mem::take(&mut self.buckets) {
             names.put(&mut self, name.as_bytes(), &[root.to_le_bytes(), [0; 8]].concat(), None)?;
@@ -109,7 +109,7 @@ impl<'a> Pages<'a> {
 
 /// A bucket that is being written. An entry can have a tag `T`, to learn where its value is stored.
 #[derive(Debug)]
-pub(super) struct Tree<T> {
+pub(crate) struct Tree<T> {
     flags: u32,
     /// The lengths of the keys and values in the current leaf, and their tags.
     elements: Vec<(usize, usize, Option<T>)>,
@@ -121,12 +121,12 @@ pub(super) struct Tree<T> {
 }
 
 impl<T> Tree<T> {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self { flags: 0, elements: vec![], data: vec![], levels: vec![], placed: vec![] }
     }
 
     /// Adds an entry whose key is greater than all earlier ones.
-    pub(super) fn put(
+    pub(crate) fn put(
         &mut self,
         pages: &mut Pages<'_>,
         key: &[u8],

@@ -7,7 +7,7 @@
 //! - `warnings`: what cannot go back to etcd.
 
 mod accounts;
-mod bolt;
+pub(crate) mod bolt;
 mod keys;
 mod rest;
 mod sorter;

@@ -14,6 +14,7 @@
 
 use std::fs::File;
 use std::io;
+use std::ops::ControlFlow;
 use std::os::unix::fs::FileExt;
 
 pub(crate) const MAGIC: u32 = 0xED0C_DAED;
@@ -75,7 +76,7 @@ pub(crate) struct Entry<'a> {
     pub(crate) offset: u64,
 }
 
-type Visit<'a> = &'a mut dyn FnMut(Entry<'_>) -> io::Result<()>;
+type Visit<'a> = &'a mut dyn FnMut(Entry<'_>) -> io::Result<ControlFlow<()>>;
 
 #[derive(Clone, Copy, Debug)]
 struct Meta {
@@ -125,26 +126,45 @@ impl<'a> Database<'a> {
         Ok(Self { file, meta })
     }
 
-    /// Visits the entries of a bucket in order. Returns false if the bucket does not exist.
-    pub(crate) fn visit(&self, bucket: &str, visit: Visit<'_>) -> io::Result<bool> {
-        let mut root = None;
-        self.walk(self.meta.root, &mut |entry| {
-            if entry.key != bucket.as_bytes() || root.is_some() {
-                return Ok(());
-            }
-            root = Some(number(entry.value, 0)?);
-            match entry.value.get(BUCKET_BYTES..).filter(|_| root == Some(0)) {
-                Some(leaf) => visit_leaf(leaf, entry.offset + BUCKET_BYTES as u64, visit),
-                None => Ok(()),
-            }
-        })?;
-        if let Some(page @ 1..) = root {
-            self.walk(page, visit)?;
-        }
-        Ok(root.is_some())
+    /// Returns the number of the transaction that has written this state.
+    pub(crate) fn transaction(&self) -> u64 {
+        self.meta.transaction
     }
 
-    fn walk(&self, root: u64, visit: Visit<'_>) -> io::Result<()> {
+    /// Visits the entries of a bucket in order. Returns false if the bucket does not exist.
+    pub(crate) fn visit(
+        &self,
+        bucket: &str,
+        visit: &mut dyn FnMut(Entry<'_>) -> io::Result<()>,
+    ) -> io::Result<bool> {
+        self.visit_from(bucket, &[], &mut |entry| visit(entry).map(ControlFlow::Continue))
+    }
+
+    /// Like [`Database::visit`], but begins at the key `start`, and ends when `visit` wants to.
+    pub(crate) fn visit_from(
+        &self,
+        bucket: &str,
+        start: &[u8],
+        visit: Visit<'_>,
+    ) -> io::Result<bool> {
+        let mut found = None;
+        self.walk(self.meta.root, &[], &mut |entry| {
+            if entry.key != bucket.as_bytes() {
+                return Ok(ControlFlow::Continue(()));
+            }
+            found = Some((entry.value.to_vec(), entry.offset));
+            Ok(ControlFlow::Break(()))
+        })?;
+        let Some((header, offset)) = found else { return Ok(false) };
+        match (number(&header, 0)?, header.get(BUCKET_BYTES..)) {
+            (0, Some(leaf)) => drop(visit_leaf(leaf, offset + BUCKET_BYTES as u64, start, visit)?),
+            (0, None) => {}
+            (root, _) => self.walk(root, start, visit)?,
+        }
+        Ok(true)
+    }
+
+    fn walk(&self, root: u64, start: &[u8], visit: Visit<'_>) -> io::Result<()> {
         let (mut pending, mut unread, mut page) = (vec![root], self.meta.pages, Vec::new());
         while let Some(id) = pending.pop() {
             let pages = self.read_page(id, &mut page)?;
@@ -153,11 +173,9 @@ impl<'a> Database<'a> {
                 .filter(|_| pending.len() < PENDING_PAGES_MAX)
                 .ok_or_else(|| damaged("its pages do not form a tree"))?;
             if u16::from_le_bytes(field(&page, 8)?) == BRANCH {
-                for element in elements(&page)?.rev() {
-                    pending.push(number(&page, element + 8)?);
-                }
-            } else {
-                visit_leaf(&page, id * self.meta.page_bytes, visit)?;
+                add_children(&page, start, &mut pending)?;
+            } else if visit_leaf(&page, id * self.meta.page_bytes, start, visit)?.is_break() {
+                break;
             }
         }
         Ok(())
@@ -188,7 +206,25 @@ fn elements(page: &[u8]) -> io::Result<impl DoubleEndedIterator<Item = usize> + 
     Ok((0..count).map(|index| HEADER_BYTES + index * ELEMENT_BYTES))
 }
 
-fn visit_leaf(page: &[u8], offset: u64, visit: Visit<'_>) -> io::Result<()> {
+/// Adds the children of a branch that can have keys from `start` on, the last one first.
+fn add_children(page: &[u8], start: &[u8], pending: &mut Vec<u64>) -> io::Result<()> {
+    for element in elements(page)?.rev() {
+        pending.push(number(page, element + 8)?);
+        let key = element.saturating_add(length(page, element)?);
+        let first_key = page.get(key..key.saturating_add(length(page, element + 4)?));
+        if first_key.is_some_and(|first_key| !start.is_empty() && first_key <= start) {
+            break;
+        }
+    }
+    Ok(())
+}
+
+fn visit_leaf(
+    page: &[u8],
+    offset: u64,
+    start: &[u8],
+    visit: Visit<'_>,
+) -> io::Result<ControlFlow<()>> {
     if u16::from_le_bytes(field(page, 8)?) != LEAF {
         return Err(damaged(format!("the page at byte {offset} has an unexpected kind")));
     }
@@ -202,7 +238,10 @@ fn visit_leaf(page: &[u8], offset: u64, visit: Visit<'_>) -> io::Result<()> {
         let found = page.get(key..value).zip(page.get(value..end)).filter(|_| is_in_order);
         let invalid = || damaged(format!("the page at byte {offset} has an invalid entry"));
         let offset = offset.saturating_add(value as u64);
-        found.ok_or_else(invalid).and_then(|(key, value)| visit(Entry { key, value, offset }))?;
+        let (key, value) = found.ok_or_else(invalid)?;
+        if key >= start && visit(Entry { key, value, offset })?.is_break() {
+            return Ok(ControlFlow::Break(()));
+        }
     }
-    Ok(())
+    Ok(ControlFlow::Continue(()))
 }

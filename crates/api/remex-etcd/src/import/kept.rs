@@ -4,16 +4,12 @@
 //! the same rules, so they cannot disagree.
 
 use std::collections::BTreeSet;
-use std::fs::File;
-use std::io;
-use std::path::Path;
 
 use remex_model::auth::{Name, PasswordHash, RuleChange, Rules};
 use remex_model::{ClusterVersion, SupportedVersions};
 
 use super::EtcdSnapshot;
 use super::accounts::{Accounts, ROOT, Role, User};
-use super::bolt::Database;
 use crate::proto::Permission;
 use crate::services::auth::permission;
 
@@ -32,16 +28,6 @@ impl KeptAccounts {
     /// Converts the accounts of a snapshot.
     pub fn of(snapshot: &EtcdSnapshot) -> Self {
         Self::convert(&snapshot.accounts)
-    }
-
-    /// Converts the accounts of a database, without reading its keys.
-    ///
-    /// # Errors
-    /// Fails if the file is unreadable or damaged.
-    pub fn read(path: &Path) -> io::Result<Self> {
-        let file = File::open(path)?;
-        let database = Database::open(&file, file.metadata()?.len())?;
-        Ok(Self::convert(&Accounts::read(&database)?))
     }
 
     /// Returns the cluster version that an import with these accounts needs.

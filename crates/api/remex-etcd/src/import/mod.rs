@@ -29,6 +29,8 @@ use self::link::in_time;
 pub use self::link::{Credentials, Link};
 pub use self::member::EtcdMember;
 pub use self::snapshot::EtcdSnapshot;
+#[doc(hidden)]
+pub use self::snapshot::KeyOutline;
 use self::target::Target;
 pub use self::users::ImportedAccounts;
 use crate::proto::Empty;

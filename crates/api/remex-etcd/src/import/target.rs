@@ -26,7 +26,7 @@ const HOLD_S: i64 = 120;
 const EXTENSION_INTERVAL: Duration = Duration::from_secs(20);
 
 /// Shortest time to live in seconds.
-const TTL_MIN_S: i64 = 2;
+pub(super) const TTL_MIN_S: i64 = 2;
 
 /// A step with several revisions, or with keys of a copy, ends at this size.
 const STEP_BYTES: usize = 512 * 1024;

@@ -3,15 +3,15 @@
 use bytes::Bytes;
 use remex_model::auth::Need;
 use remex_model::{
-    Consistency, Error, ExtendedCommand, Import, ImportedChange, ImportedLease, Key, KeyRange,
-    List, Order, Outcome, ReadOptions, Record, RequestKey, Revision, SettingId, Write,
+    Consistency, Error, ExtendedCommand, Import, ImportedLease, KeyRange, List, Order, Outcome,
+    ReadOptions, RequestKey, Revision, SettingId, Write,
 };
 
 use crate::context::Context;
 use crate::convert;
 use crate::proto::{
-    HeaderResponse, ImportRequest, KeyValue, LeaseTimeToLiveResponse, Message,
-    PrepareImportRequest, PrepareImportResponse,
+    HeaderResponse, ImportRequest, LeaseTimeToLiveResponse, Message, PrepareImportRequest,
+    PrepareImportResponse,
 };
 use crate::status::{Code, Status};
 
@@ -91,7 +91,7 @@ pub(crate) async fn step(
         let ms = |seconds: i64| seconds.max(0).cast_unsigned().saturating_mul(1000);
         ImportedLease::new(convert::lease(lease.id), ms(lease.granted_ttl), ms(lease.ttl))
     })?;
-    import.changes = sequence(request.changes, change)?;
+    import.changes = sequence(request.changes, convert::imported_change)?;
     let request_key = (!request.id.is_empty()).then_some(RequestKey::Text(request.id));
     let revision = write(context, import, request_key).await?;
     Ok(HeaderResponse { header: context.header(revision) })
@@ -114,19 +114,6 @@ async fn write(
 /// A negative number becomes too high, so the store refuses it.
 fn revision(number: i64) -> Revision {
     Revision(number.cast_unsigned())
-}
-
-fn change(kv: KeyValue) -> ImportedChange {
-    let record = (kv.version != 0).then(|| Record {
-        create_revision: revision(kv.create_revision),
-        mod_revision: revision(kv.mod_revision),
-        version: kv.version.cast_unsigned(),
-        lease: convert::lease(kv.lease),
-        owner: 0,
-        time_ms: 0,
-        value: convert::value(kv.value),
-    });
-    ImportedChange::new(Key::new(kv.key), revision(kv.mod_revision), record)
 }
 
 fn sequence<M: Message, T>(mut bytes: Bytes, convert: impl Fn(M) -> T) -> Result<Vec<T>, Status> {

@@ -58,7 +58,8 @@ impl<'a> RecordBody<'a> {
             create_revision: record.create_revision.get(),
             version: record.version,
             lease: (record.lease != 0).then(|| lease::text(record.lease)),
-            time: time_text(record.time_ms),
+            // The time of a write that was adopted from etcd is unknown.
+            time: if record.time_ms == 0 { None } else { time_text(record.time_ms) },
         }
     }
 }

@@ -8,6 +8,7 @@ use remex_model::{Error, ErrorCode, Key};
 use crate::options::Globals;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output;
+pub(super) use crate::terminal::output::counted;
 
 /// The progress of one step after another, shown only on a terminal. It disappears with its last clone.
 #[derive(Clone, Debug)]
@@ -91,9 +92,4 @@ pub(super) async fn confirm_prune(
     }
     let question = format!("Delete {}? [y/N] ", output::on_a_line(what, usize::MAX));
     output::confirm(&question, &["y", "yes"], "nothing was changed").await
-}
-
-/// Returns a number with a noun, such as `1 key` or `2 keys`.
-pub(super) fn counted(count: u64, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }

@@ -1,4 +1,4 @@
-//! Finds what would stop the start of a node, without starting it, and without changing a file.
+//! Finds what would stop the start of a node, without starting it. Only a preparation changes a file.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -9,7 +9,7 @@ use rustix::fs::{Access, access};
 use rustix::io::Errno;
 use rustix::process::{Pid, test_kill_process};
 
-use super::adopt::Adoption;
+use super::adopt::{Adoption, Rehearsal};
 use super::etcd::{EtcdSettings, member, sockets};
 use super::settings::{Layers, Server, with_placeholders};
 use super::writable::check_writable;
@@ -23,16 +23,18 @@ pub(crate) struct Findings {
     pub(crate) problems: Vec<Failure>,
     /// What the start would do with the data directory.
     pub(crate) data: Vec<String>,
+    /// Whether the data of etcd is now prepared for the swap.
+    pub(crate) is_prepared: bool,
 }
 
 /// Checks the settings of a node, and logs the warnings that it would log.
 pub(crate) fn run(
     layers: &Layers,
     etcd: Option<EtcdSettings>,
-    adoption: Option<&Adoption>,
+    adoption: Option<(&Adoption, Rehearsal)>,
 ) -> Findings {
     layers.warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
-    let mut findings = Findings { problems: layers.invalid().collect(), data: Vec::new() };
+    let mut findings = Findings { problems: layers.invalid().collect(), ..Findings::default() };
     if !findings.problems.is_empty() {
         return findings;
     }
@@ -41,7 +43,16 @@ pub(crate) fn run(
             if let Some(etcd) = etcd {
                 server.add_etcd(etcd);
             }
-            findings.problems = problems(layers, &server, adoption, &mut findings.data);
+            let directories =
+                foreign_files::check_server(&server, layers, adoption.map(|(it, _)| it));
+            let can_describe = directories.is_ok();
+            findings.problems = problems(&server, adoption.map(|(it, _)| it), directories);
+            if let Some(etcd) = &server.etcd
+                && can_describe
+                && let Err(failure) = describe_data(adoption, etcd, &server.node, &mut findings)
+            {
+                findings.problems.push(failure);
+            }
         }
         Err(failure) => findings.problems.push(failure),
     }
@@ -49,17 +60,14 @@ pub(crate) fn run(
 }
 
 fn problems(
-    layers: &Layers,
     server: &Server,
     adoption: Option<&Adoption>,
-    data: &mut Vec<String>,
+    directories: Result<(), Failure>,
 ) -> Vec<Failure> {
     let mut node = server.node.clone();
     let folders = [&node.log_dir, &node.engine_dir, &node.snapshot_dir].into_iter().flatten();
     let mut results: Vec<_> =
         folders.chain([&node.data_dir]).map(|it| check_writable(it)).collect();
-    let directories = foreign_files::check_server(server, layers, adoption);
-    let can_describe = directories.is_ok();
     results.push(directories);
     // Both checks report a path that they cannot examine.
     results.dedup();
@@ -68,9 +76,6 @@ fn problems(
     results.extend(check_ports(server));
     if let Some(etcd) = &server.etcd {
         results.extend(sockets::check(etcd));
-        if can_describe {
-            results.push(describe_data(adoption, etcd, &node).map(|lines| data.extend(lines)));
-        }
         // Another name than the stored one is no error.
         node.name = None;
     }
@@ -105,22 +110,30 @@ fn check_node(server: &Server, node: &Config, security: Security) -> Result<(), 
 }
 
 fn describe_data(
-    adoption: Option<&Adoption>,
+    adoption: Option<(&Adoption, Rehearsal)>,
     etcd: &EtcdSettings,
     node: &Config,
-) -> Result<Vec<String>, Failure> {
+    findings: &mut Findings,
+) -> Result<(), Failure> {
     let directory = node.data_dir.display();
-    let mut lines = match (adoption, remex::offline::node_name(&node.data_dir)) {
-        (Some(adoption), _) => [adoption.check(node)?, adoption.check_accounts(etcd)?].concat(),
+    let before = member::replaced_name(node)?;
+    findings.data = match (adoption, remex::offline::node_name(&node.data_dir)) {
+        (Some((adoption, wanted)), _) => {
+            // A directory of a node that cannot start would only take space.
+            let kind = if findings.problems.is_empty() { wanted } else { Rehearsal::Check };
+            let lines = adoption.rehearse(node, etcd, kind)?;
+            findings.is_prepared = kind == Rehearsal::Prepare && !adoption.is_complete;
+            lines
+        }
         (None, Some(name)) => vec![format!("{directory} has the data of the Remex node {name}")],
         (None, None) => {
             vec![format!("{directory} has no data of etcd or Remex, so the node starts empty")]
         }
     };
-    let before = member::replaced_name(node)?;
-    lines
-        .extend(before.map(|before| format!("the start renames {before} to {}", node.node_name())));
-    Ok(lines)
+    let renaming =
+        before.map(|before| format!("the start renames {before} to {}", node.node_name()));
+    findings.data.extend(renaming);
+    Ok(())
 }
 
 fn check_audit_file(file: &Path, data_dir: &Path) -> Result<(), Failure> {

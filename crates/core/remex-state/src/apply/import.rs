@@ -23,10 +23,19 @@ pub(super) fn write(
     changes: &mut Vec<Change>,
 ) -> Result<(), Stop> {
     state.tables.leases.import(import, &mut state.tables.meta.digest)?;
+    Ok(write_keys(state, import, changes)?)
+}
+
+/// Writes the keys of one step.
+pub(super) fn write_keys(
+    state: &mut State<impl Engine>,
+    import: &Import,
+    changes: &mut Vec<Change>,
+) -> Result<(), Fatal> {
     if import.is_copy {
         log_last_revision(state, import);
         let revision = import.revision.max(state.revision());
-        return Ok(overwrite(state, revision, &import.changes, changes)?);
+        return overwrite(state, revision, &import.changes, changes);
     }
     for group in import.changes.chunk_by(|a, b| a.revision == b.revision) {
         repeat_revision(state, group, changes)?;

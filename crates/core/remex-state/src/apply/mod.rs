@@ -17,6 +17,7 @@
 //! 5. `write` changes the keys, and `audit` records what has happened.
 
 mod admin;
+mod adoption;
 mod attempt;
 mod audit;
 mod auth;
@@ -58,6 +59,7 @@ use crate::layers::deleted_keys::find_gaps;
 use crate::read::Change;
 use crate::state::State;
 
+pub use adoption::FirstTables;
 pub use rewind::{REVIVED_LEASE_MS, Rewound};
 
 /// Number of commands whose records are prefetched together.

@@ -39,6 +39,12 @@ pub fn revision_at<E: Engine, S: Deref<Target = State<E>>>(
             return Ok(Ok(found));
         }
         (high, stamp) = (low, stamp_of(&state().layers, low)?);
+        // Any adopted revision may have been valid at this time, and a guess could make an undo delete everything.
+        if first > oldest && stamp.is_some_and(|stamp| stamp.time_ms == 0) {
+            let mut end = HistoryEnd::default();
+            end.revision = first;
+            return Ok(Err(with_time(&state(), end)?));
+        }
     }
     // Revision 1 is the empty store.
     if oldest == Revision(1) {

@@ -5,7 +5,8 @@
 //! no client can write. Its record ends with the revision at which it begins, so it is valid at no revision. It expires
 //! with the rest of the history.
 //!
-//! The revisions that such a release has applied have no stamps. Stamps are not part of the state hash.
+//! The revisions that such a release has applied have no stamps. The time 0 means "unknown": it marks revisions that were
+//! adopted from another store. Stamps are not part of the state hash.
 
 use std::ops::Bound;
 
@@ -75,6 +76,31 @@ impl Stamps {
         buffer.bytes += size_of::<Stamp>();
         (self.last, self.entry) = (Some(stamp), entry);
     }
+
+    /// Stamps the history of an adopted store. Only its last revision is known to be valid at some time, which is now.
+    pub(crate) fn add_adopted(&mut self, buffer: &mut Buffer, meta: &Meta) {
+        let newest = meta.revision;
+        if newest == Revision(1) {
+            return;
+        }
+        let untimed = Stamp {
+            first: Revision(1),
+            last: Revision(newest.get() - 1),
+            time_ms: 0,
+            user_id: 0,
+            rises_since: Revision(0),
+        };
+        // Like a correction of the clock, this keeps a search by time from mixing both parts.
+        let timed = Stamp {
+            first: newest,
+            last: newest,
+            time_ms: meta.time_ms,
+            user_id: 0,
+            rises_since: newest,
+        };
+        buffer.stamps.extend([untimed, timed]);
+        self.last = Some(timed);
+    }
 }
 
 /// Returns the stamp of a revision.
@@ -96,14 +122,19 @@ pub(crate) fn time_of(
     revision: Revision,
 ) -> Result<Option<u64>, Fatal> {
     if let Some(stamp) = stamp_of(layers, revision)? {
-        return Ok(Some(stamp.time_ms));
+        return Ok(known(stamp.time_ms));
     }
     let keys = ChangeLog(layers).stored_keys(revision)?;
     let Some((key, _)) = keys.iter().find(|(_, kind)| *kind == ChangeKind::Put) else {
         return Ok(None);
     };
     let record = layers.get_without_value(key, Some(revision))?;
-    Ok(record.filter(|it| it.mod_revision == revision).map(|it| it.time_ms))
+    Ok(record.filter(|it| it.mod_revision == revision).and_then(|it| known(it.time_ms)))
+}
+
+/// Returns the time of a stamp or a record, unless it is unknown.
+pub(crate) fn known(time_ms: u64) -> Option<u64> {
+    (time_ms > 0).then_some(time_ms)
 }
 
 /// Reads the first or the last of the stamps that end with `from` or later.

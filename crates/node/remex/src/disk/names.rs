@@ -14,8 +14,11 @@ pub(crate) const RECOVERY_SNAPSHOT: &str = "before-recovery.snapshot";
 /// Name of the identity file during a recovery.
 pub(crate) const RECOVERING: &str = "identity.recovering";
 
+/// What the members of an adoption have agreed on, for those that finish later.
+pub(crate) const FIRST_STATE: &str = "adopted-state";
+
 /// All names that a version of Remex has created in a data directory. Each name can also end with `.new`.
-const OWN: [&str; 23] = [
+const OWN: [&str; 24] = [
     "lock",
     "identity",
     RECOVERING,
@@ -26,6 +29,7 @@ const OWN: [&str; 23] = [
     DEFAULTS,
     RESTORED,
     "adopted",
+    FIRST_STATE,
     "adopted-time",
     "adopted-files",
     "adopted-peer-option",

@@ -13,7 +13,8 @@ use remex_input::lookup::Need;
 use remex_log::{FileDisk, Log, Options as LogOptions, Owner};
 use remex_model::{ClusterId, Index, Member, Membership, NodeId};
 use remex_replica::{
-    Damage, Damaged, Ending, Installation, Recovery, RecoveryError, RecoveryOptions, SharedState,
+    Capacity, Damage, Damaged, Ending, Installation, Recovery, RecoveryError, RecoveryOptions,
+    SharedState,
 };
 use remex_state::{Options as StateOptions, Retention, SpaceOptions};
 
@@ -94,7 +95,10 @@ impl StorageSizes {
         let [log, engine] = directory
             .disks()
             .map(|path| capacity(&path).map_err(|source| OpenError::DataDir { path, source }));
-        let (log, engine) = (log?, engine?);
+        Ok(Self::on_disks(config, log?, engine?))
+    }
+
+    pub(crate) fn on_disks(config: &Config, log: Capacity, engine: Capacity) -> Self {
         // The disk size limits the write buffer. The configured size can be smaller.
         let buffer_bytes_max = engine.table(u64::MAX).max(BUFFER_BYTES_MIN);
         let buffer_bytes = buffer_bytes_max.min(config.buffer_bytes as u64);
@@ -103,7 +107,7 @@ impl StorageSizes {
         if engine.total_bytes < SMALL_DISK_BYTES {
             options.pending_tables_max = PENDING_TABLES_SMALL;
         }
-        Ok(Self {
+        Self {
             segment_bytes: log.scale(config.segment_bytes, segment_bytes_min(config)),
             buffer_bytes: usize::try_from(buffer_bytes).unwrap_or(config.buffer_bytes),
             log_keep_bytes: log.scale(config.log_keep_bytes, 0),
@@ -111,7 +115,7 @@ impl StorageSizes {
             engine: options,
             compacts_before_flushes: engine.total_bytes < SMALL_DISK_BYTES
                 || config.buffer_bytes < SMALL_BUFFER_BYTES,
-        })
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! [`EtcdMember`]: the data directory of one member of etcd. Nothing in this module writes to it.
 //!
 //! `log` reads the write-ahead log, `cluster` finds the members, and `replay` applies the entries that the database lacks,
-//! with the permissions of `access`.
+//! with the permissions of `access`. `running` copies a database that etcd still writes.
 //!
 //! Missing: the keys of etcd's API v2.
 
@@ -9,6 +9,7 @@ mod access;
 mod cluster;
 mod log;
 mod replay;
+mod running;
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -40,6 +41,8 @@ pub struct EtcdMember {
     /// The last entry that its database has.
     pub applied: Index,
     database: PathBuf,
+    /// That database, or a copy of it.
+    file: File,
     alarms: Alarms,
     is_release_3_5: bool,
     log: Log,
@@ -60,8 +63,28 @@ impl EtcdMember {
     /// # Errors
     /// Fails if a file is missing or damaged, and names it.
     pub fn read(database: &Path, log_dir: &Path) -> io::Result<Self> {
+        let file = open_file(database).map_err(in_file(database))?;
+        Self::read_with(file, database, log_dir)
+    }
+
+    /// Like [`EtcdMember::read`] for a running etcd. First copies the database to the empty file `copy`, as long as
+    /// `may_continue` succeeds.
+    #[doc(hidden)]
+    pub fn read_running(
+        database: &Path,
+        log_dir: &Path,
+        copy: File,
+        may_continue: &dyn Fn() -> io::Result<()>,
+    ) -> io::Result<Self> {
+        let copied = open_file(database).and_then(|it| running::copy(&it, &copy, may_continue));
+        copied.map_err(in_file(database))?;
+        // The log is read after the copy, so it has all entries that the copy lacks.
+        Self::read_with(copy, database, log_dir)
+    }
+
+    fn read_with(file: File, database: &Path, log_dir: &Path) -> io::Result<Self> {
         let Buckets { applied, members, alarms, is_release_3_5 } =
-            Buckets::read(database).map_err(in_file(database))?;
+            Buckets::read(&file).map_err(in_file(database))?;
         let log = Log::read(log_dir, applied)?;
         Ok(Self {
             cluster: ClusterId(log.owner.cluster),
@@ -72,6 +95,7 @@ impl EtcdMember {
             last: (Term(log.last.0), Index(log.last.1.max(applied))),
             applied: Index(applied),
             database: database.to_owned(),
+            file,
             alarms,
             is_release_3_5,
             log,
@@ -83,7 +107,7 @@ impl EtcdMember {
     /// # Errors
     /// Fails if the database is damaged, or if only etcd can apply an entry.
     pub fn read_state(&self) -> io::Result<EtcdSnapshot> {
-        let state = open_file(&self.database).and_then(EtcdSnapshot::read);
+        let state = self.file.try_clone().and_then(EtcdSnapshot::read);
         let mut state = state.map_err(in_file(&self.database))?;
         let mut replay = Replay::new(&mut state, self.alarms.clone());
         if self.is_release_3_5 {
@@ -94,9 +118,9 @@ impl EtcdMember {
 }
 
 impl Buckets {
-    fn read(path: &Path) -> io::Result<Self> {
-        let (file, mut found) = (open_file(path)?, Self::default());
-        let database = Database::open(&file, file.metadata()?.len())?;
+    fn read(file: &File) -> io::Result<Self> {
+        let mut found = Self::default();
+        let database = Database::open(file, file.metadata()?.len())?;
         database.visit("meta", &mut |entry| {
             if entry.key == b"consistent_index" {
                 let index = entry.value.first_chunk().copied().map(u64::from_be_bytes);

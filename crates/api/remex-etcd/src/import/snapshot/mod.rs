@@ -1,4 +1,4 @@
-//! [`EtcdSnapshot`]: the newest state in a database of etcd.
+//! [`EtcdSnapshot`]: the newest state in a database of etcd, and its history.
 //!
 //! | bucket | key | value |
 //! |---|---|---|
@@ -8,12 +8,14 @@
 //! | `auth` | `authEnabled`, `authRevision` | 0 or 1, and a counter of changes |
 //! | `authUsers`, `authRoles` | name | the user or role |
 
+mod breaks;
+mod history;
 mod last_change;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, Read, Seek};
-use std::ops::Bound;
+use std::ops::{Bound, ControlFlow};
 use std::os::unix::fs::FileExt;
 
 use bytes::Bytes;
@@ -21,6 +23,8 @@ use prost::Message;
 use remex_model::{Import, Key};
 use sha2::{Digest, Sha256};
 
+use self::breaks::Breaks;
+pub use self::history::KeyOutline;
 use self::last_change::LastChange;
 use super::accounts::Accounts;
 use super::bolt::{self, Database, Entry, damaged, decode};
@@ -38,23 +42,49 @@ pub(crate) struct StoredLease {
     pub(crate) ttl: i64,
 }
 
-/// Where the newest `KeyValue` of a key is in the file.
+/// Where the newest `KeyValue` of a key is in the file, and its fields apart from the key and the value.
 #[derive(Clone, Copy, Debug)]
 struct Place {
     offset: u64,
     bytes: usize,
     value_bytes: usize,
+    value_checksum: u32,
+    create_revision: i64,
+    mod_revision: i64,
+    version: i64,
     lease: i64,
+}
+
+impl Place {
+    fn of(kv: &KeyValue, offset: u64, bytes: usize) -> Self {
+        Self {
+            offset,
+            bytes,
+            value_bytes: kv.value.len(),
+            value_checksum: crc32c::crc32c(&kv.value),
+            create_revision: kv.create_revision,
+            mod_revision: kv.mod_revision,
+            version: kv.version,
+            lease: kv.lease,
+        }
+    }
 }
 
 /// A checked snapshot or database file of etcd 3. The names of its keys are in memory, and the values stay in the file.
 #[derive(Debug)]
 pub struct EtcdSnapshot {
     file: File,
+    /// The length of the database in the file.
+    file_bytes: u64,
     places: BTreeMap<Box<[u8]>, Place>,
     /// The keys that come from the log. Their places have no position in the file.
     inserted: BTreeMap<Bytes, KeyValue>,
+    /// The changes that come from the log, in order. A delete has the version 0.
+    logged: Vec<KeyValue>,
     last_change: LastChange,
+    breaks: Breaks,
+    /// The leases that current keys name, but that do not exist. etcd keeps such keys forever.
+    missing_leases: BTreeSet<i64>,
     pub(super) revision: i64,
     /// The first revision that etcd can read, or -1 before its first compaction.
     pub(super) compacted: i64,
@@ -77,47 +107,86 @@ impl EtcdSnapshot {
     /// # Errors
     /// [`io::ErrorKind::InvalidData`] if the file is damaged, incomplete or has another format.
     pub fn read(file: File) -> io::Result<Self> {
-        let database = Database::open(&file, check_hash(&file)?)?;
-        let (mut places, mut revision) = (BTreeMap::new(), 1);
+        let file_bytes = check_hash(&file)?;
+        let mut snapshot = Self::empty(file, file_bytes);
+        snapshot.read_keys(i64::MAX)?;
+        let database = Database::open(&snapshot.file, file_bytes)?;
+        database.visit("meta", &mut |entry| {
+            if matches!(entry.key, b"scheduledCompactRev" | b"finishedCompactRev") {
+                snapshot.compacted = snapshot.compacted.max(revision_of(entry.value)?);
+            }
+            Ok(())
+        })?;
+        database.visit("lease", &mut |entry| {
+            let StoredLease { id, ttl } = decode(entry.value)?;
+            snapshot.leases.insert(id, ttl);
+            Ok(())
+        })?;
+        snapshot.accounts = Accounts::read(&database)?;
+        // A compaction may have removed the last revisions, if they only deleted keys.
+        snapshot.revision = snapshot.revision.max(snapshot.compacted).max(1);
+        let named = snapshot.places.values().map(|place| place.lease);
+        let missing = named.filter(|id| *id != 0 && !snapshot.leases.contains_key(id)).collect();
+        snapshot.detach_keys_of(missing);
+        Ok(snapshot)
+    }
+
+    fn empty(file: File, file_bytes: u64) -> Self {
+        Self {
+            file,
+            file_bytes,
+            places: BTreeMap::new(),
+            inserted: BTreeMap::new(),
+            logged: Vec::new(),
+            last_change: LastChange::default(),
+            breaks: Breaks::new(),
+            missing_leases: BTreeSet::new(),
+            revision: 1,
+            compacted: -1,
+            leases: BTreeMap::new(),
+            accounts: Accounts::default(),
+        }
+    }
+
+    /// Applies the changes in the file up to a revision.
+    fn read_keys(&mut self, last: i64) -> io::Result<()> {
+        let file = self.file.try_clone()?;
+        let database = Database::open(&file, self.file_bytes)?;
         let mut previous = Vec::new();
-        let mut last_change = LastChange::default();
-        let has_keys = database.visit("key", &mut |entry| {
+        let has_keys = database.visit_from("key", &[], &mut |entry| {
             if entry.key <= &previous[..] {
                 return Err(damaged("its revisions are not in order"));
             }
             entry.key.clone_into(&mut previous);
-            revision = revision_of(entry.key)?;
-            note_change(&mut places, &mut last_change, entry, revision)
-        })?;
-        if !has_keys {
-            return Err(damaged("it is the database of another program"));
-        }
-        let mut compacted = -1;
-        database.visit("meta", &mut |entry| {
-            if matches!(entry.key, b"scheduledCompactRev" | b"finishedCompactRev") {
-                compacted = compacted.max(revision_of(entry.value)?);
+            let change = decode_change(entry)?;
+            if change.mod_revision > last {
+                return Ok(ControlFlow::Break(()));
             }
-            Ok(())
+            self.revision = change.mod_revision;
+            let place =
+                (change.version > 0).then(|| Place::of(&change, entry.offset, entry.value.len()));
+            self.note_change(&change.key, place);
+            Ok(ControlFlow::Continue(()))
         })?;
-        let mut leases = BTreeMap::new();
-        database.visit("lease", &mut |entry| {
-            let StoredLease { id, ttl } = decode(entry.value)?;
-            leases.insert(id, ttl);
-            Ok(())
-        })?;
-        let accounts = Accounts::read(&database)?;
-        // A compaction may have removed the last revisions, if they only deleted keys.
-        let revision = revision.max(compacted).max(1);
-        Ok(Self {
-            file,
-            places,
-            inserted: BTreeMap::new(),
-            last_change,
-            revision,
-            compacted,
-            leases,
-            accounts,
-        })
+        if has_keys { Ok(()) } else { Err(damaged("it is the database of another program")) }
+    }
+
+    /// Applies a put or a delete at the revision of the store.
+    fn note_change(&mut self, key: &[u8], place: Option<Place>) {
+        let old = match place {
+            Some(place) => self.places.insert(key.into(), place),
+            None => self.places.remove(key),
+        };
+        self.breaks.note(self.revision, key, old.as_ref(), place.as_ref());
+        // A copy, because the key would keep its value in memory.
+        self.last_change.note(self.revision, Bytes::copy_from_slice(key), place.is_none());
+    }
+
+    fn detach_keys_of(&mut self, missing_leases: BTreeSet<i64>) {
+        for place in self.places.values_mut().filter(|it| missing_leases.contains(&it.lease)) {
+            place.lease = 0;
+        }
+        self.missing_leases = missing_leases;
     }
 
     /// Returns the revision of the store.
@@ -184,12 +253,8 @@ impl EtcdSnapshot {
             let mut bytes = vec![0; place.bytes];
             self.file.read_exact_at(&mut bytes, place.offset)?;
             let found = KeyValue::decode(Bytes::from(bytes)).ok().filter(|kv| kv.key == key[..]);
-            let mut kv = found.ok_or_else(|| damaged("it has changed during the import"))?;
-            // etcd keeps a key whose lease is missing forever.
-            if !self.leases.contains_key(&kv.lease) {
-                kv.lease = 0;
-            }
-            Ok(kv)
+            let kv = found.ok_or_else(|| damaged("it has changed during the import"))?;
+            Ok(KeyValue { lease: place.lease, ..kv })
         })
     }
 
@@ -201,44 +266,34 @@ impl EtcdSnapshot {
 
     /// Adds or replaces a key in memory.
     pub(super) fn insert(&mut self, kv: KeyValue) {
-        let place = Place { offset: 0, bytes: 0, value_bytes: kv.value.len(), lease: kv.lease };
-        self.places.insert(kv.key[..].into(), place);
-        self.last_change.note(self.revision, kv.key.clone(), false);
-        self.inserted.insert(kv.key.clone(), kv);
+        self.note_change(&kv.key, Some(Place::of(&kv, 0, 0)));
+        self.inserted.insert(kv.key.clone(), kv.clone());
+        self.logged.push(kv);
     }
 
     /// Removes a key in memory.
     pub(super) fn remove(&mut self, key: &[u8]) {
-        self.places.remove(key);
+        self.note_change(key, None);
         self.inserted.remove(key);
-        self.last_change.note(self.revision, Bytes::copy_from_slice(key), true);
+        let key = Bytes::copy_from_slice(key);
+        self.logged.push(KeyValue { key, mod_revision: self.revision, ..KeyValue::default() });
     }
 }
 
-fn note_change(
-    places: &mut BTreeMap<Box<[u8]>, Place>,
-    last_change: &mut LastChange,
-    entry: Entry<'_>,
-    revision: i64,
-) -> io::Result<()> {
-    // A restore with `--bump-revision` adds such an entry, which only carries its revision.
-    if entry.value.is_empty() && entry.key.ends_with(&[0; 8]) {
-        return Ok(());
-    }
+/// Decodes a row of the bucket `key`. A delete has the version 0. One of the empty key only carries its revision.
+fn decode_change(entry: Entry<'_>) -> io::Result<KeyValue> {
+    let revision = revision_of(entry.key)?;
+    // A restore with `--bump-revision` adds such an entry.
+    let is_blank = entry.value.is_empty() && entry.key.ends_with(&[0; 8]);
     let kv: KeyValue = decode(entry.value)?;
-    let is_deleted = entry.key.get(17) == Some(&b't');
-    last_change.note(revision, kv.key.clone(), is_deleted);
-    if is_deleted {
-        places.remove(&kv.key[..]);
-        return Ok(());
+    if is_blank || entry.key.get(17) == Some(&b't') {
+        return Ok(KeyValue { key: kv.key, mod_revision: revision, ..KeyValue::default() });
     }
     let is_created = (1..=revision).contains(&kv.create_revision) && kv.version > 0;
     if kv.key.is_empty() || kv.mod_revision != revision || !is_created {
         return Err(damaged(format!("the key of the revision {revision} is invalid")));
     }
-    let (offset, bytes, value_bytes) = (entry.offset, entry.value.len(), kv.value.len());
-    places.insert(kv.key[..].into(), Place { offset, bytes, value_bytes, lease: kv.lease });
-    Ok(())
+    Ok(kv)
 }
 
 fn revision_of(bytes: &[u8]) -> io::Result<i64> {

@@ -2,17 +2,22 @@
 //!
 //! ```text
 //! member/     the files of etcd, which are only read
-//! remex.new/  the data directory of the node until the members have agreed
+//! remex.new/  the data directory of the node until the members have agreed, with the prepared data
 //! remex/      the data directory of the node
 //! proxy       keeps etcd from starting on its outdated files
 //! ```
 //!
-//! This module decides what the directory allows, and [`swap`] creates the data directory. [`outdated`] makes sure that
+//! This module decides what the directory allows, and [`swap`] creates the data directory. [`rehearse`] does the same
+//! work before the swap: both use [`convert`] for the keys, and [`tables`] for the rest. [`outdated`] makes sure that
 //! neither store serves data that the other one has superseded.
 
-mod accounts;
+mod compare;
+mod convert;
 mod outdated;
+mod progress;
+mod rehearse;
 mod swap;
+mod tables;
 
 use std::fmt::Display;
 use std::fs::{self, File, Permissions, TryLockError};
@@ -23,14 +28,14 @@ use std::path::{Path, PathBuf};
 use remex::Config;
 use remex::offline::Contents;
 use remex::offline::adoption::{Offer, Origin};
-use remex_etcd::import::{Error, EtcdMember, EtcdSnapshot};
+use remex_etcd::import::{EtcdMember, EtcdSnapshot};
 use remex_input::lookup::{self, Inaccessible, Need};
-use remex_model::MemberRole;
 
-use super::conversion::{failed, raise_limits};
+pub(crate) use self::rehearse::Rehearsal;
+use super::conversion::failed;
 use super::settings::Server;
 use crate::terminal::exit::{Exit, Failure};
-use crate::terminal::{output, shell};
+use crate::terminal::shell;
 
 /// The folder of Remex in the data directory of etcd, and in its `--wal-dir`.
 pub(crate) const FOLDER: &str = "remex";
@@ -43,9 +48,6 @@ const SAME_DIRECTORIES: &str =
 
 const FLUSH: &str = "start etcd again on all members, write any key, and stop the members with \
     SIGTERM before you start Remex";
-
-/// A running etcd can change its files while they are read, so a check has several attempts.
-const CHECK_ATTEMPTS: usize = 3;
 
 /// The directories of a member of etcd that Remex adopts or has adopted.
 #[derive(Clone, Debug)]
@@ -140,50 +142,6 @@ impl Adoption {
         Ok(())
     }
 
-    /// Describes what [`Adoption::run`] would do, or returns its error. Changes nothing, so etcd may be running.
-    pub(crate) fn check(&self, node: &Config) -> Result<Vec<String>, Failure> {
-        self.check_readable(&self.data_dir.join(DATABASE))?;
-        if self.is_complete {
-            self.check_unchanged()?;
-            let folder = self.quote(FOLDER);
-            return Ok(vec![format!(
-                "Remex has adopted the data of etcd, and continues in {folder}"
-            )]);
-        }
-        self.check_vacant()?;
-        let is_running = matches!(self.lock(), Err(TryLockError::WouldBlock));
-        let mut attempts = 1;
-        let Found { origin, state } = loop {
-            let found = self.read();
-            let is_read = found.as_ref().is_ok_and(|found| found.state.is_ok());
-            if is_read || !is_running || attempts == CHECK_ATTEMPTS {
-                break found?;
-            }
-            attempts += 1;
-        };
-        self.check_current(&origin)?;
-        let mut lines = describe_members(&origin);
-        match state {
-            Err(failure) if is_running => lines.push(format!(
-                "the keys were not checked, perhaps only because etcd is writing ({}); repeat the \
-                 check while this member is stopped",
-                failure.message
-            )),
-            state => {
-                let state = state?;
-                self.check_state(&state, node)?;
-                let bytes = fs::metadata(self.data_dir.join(DATABASE)).map_or(0, |it| it.len());
-                let (keys, revision) = (state.keys(), state.revision());
-                lines.push(format!(
-                    "Remex will adopt {keys} keys at the revision {revision}, without their history, \
-                     and needs about {} of free disk space for that",
-                    output::size(bytes.saturating_mul(3))
-                ));
-            }
-        }
-        Ok(lines)
-    }
-
     fn check_vacant(&self) -> Result<(), Failure> {
         lookup::check_access(&self.data_dir, Need::Write)?;
         let folder = self.data_dir.join(FOLDER);
@@ -222,13 +180,6 @@ impl Adoption {
         self.list_log_files()?.iter().try_for_each(|file| self.check_readable(file))
     }
 
-    fn check_state(&self, state: &EtcdSnapshot, node: &Config) -> Result<(), Failure> {
-        if let Some(id) = state.find_negative_lease() {
-            return Err(self.refuse(Error::NegativeLease(id)).remedy("revoke it in etcd"));
-        }
-        raise_limits(node.limits.clone(), &state.needs()).map(drop)
-    }
-
     /// A running etcd has an exclusive lock on its database.
     fn lock(&self) -> Result<Option<File>, TryLockError> {
         let path = self.data_dir.join(DATABASE);
@@ -239,14 +190,22 @@ impl Adoption {
         file.try_lock_shared().map(|()| Some(file))
     }
 
-    fn read(&self) -> Result<Found, Failure> {
+    fn check_log(&self) -> Result<(), Failure> {
         self.check_log_readable()?;
         if self.list_log_files()?.is_empty() {
             let cause = format!("{} has no log of etcd", self.wal_dir.display());
             return Err(self.refuse(cause).remedy(SAME_DIRECTORIES));
         }
+        Ok(())
+    }
+
+    fn read(&self) -> Result<Found, Failure> {
+        self.check_log()?;
         let member = EtcdMember::read(&self.data_dir.join(DATABASE), &self.wal_dir);
-        let member = member.map_err(|error| self.unreadable(error))?;
+        self.examine(member.map_err(|error| self.unreadable(error))?)
+    }
+
+    fn examine(&self, member: EtcdMember) -> Result<Found, Failure> {
         if member.members.iter().all(|(listed, _)| listed.id != member.id) {
             return Err(self
                 .refuse("this member was removed, or has not finished joining")
@@ -275,6 +234,16 @@ impl Adoption {
         Failure::new(Exit::Protected, format!("cannot adopt the data of etcd in {path}: {cause}"))
     }
 
+    fn not_converted(&self, error: &io::Error) -> Failure {
+        if error.kind() == io::ErrorKind::StorageFull {
+            return self
+                .refuse("the free disk space is not enough for the converted data and the reserve")
+                .remedy("free space, or keep running etcd; --check shows how much the swap needs");
+        }
+        self.refuse(error)
+            .remedy("the files of etcd are unchanged, so try again, or keep running etcd")
+    }
+
     fn unreadable(&self, error: io::Error) -> Failure {
         self.refuse(&error).remedy(match error.kind() {
             io::ErrorKind::NotFound => SAME_DIRECTORIES,
@@ -282,19 +251,4 @@ impl Adoption {
             _ => "start etcd again on all members, and replace this one if it does not catch up",
         })
     }
-}
-
-fn describe_members(origin: &Origin) -> Vec<String> {
-    let Origin { id, cluster, members, .. } = origin;
-    let mut lines = vec![format!("this node will be the member {id} of the cluster {cluster}")];
-    let others = members.iter().filter(|(it, role)| it.id != *id && *role == MemberRole::Voter);
-    lines.extend(others.map(|(it, _)| match it.name.as_str() {
-        "" => format!(
-            "the member at {} seems never to have started, and the adoption would wait for it; \
-             start it, or run: etcdctl member remove {}",
-            it.peer_address, it.id
-        ),
-        name => format!("it will wait until {name} at {} also runs Remex", it.peer_address),
-    }));
-    lines
 }

@@ -1,72 +1,108 @@
 //! Waits for the other members, and creates the data directory of the node.
 
-use std::cell::Cell;
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use remex::Config;
-use remex::offline::adoption::{Adopter, Decision, Origin};
-use remex_etcd::import::{EtcdSnapshot, Importer, Progress};
-use remex_input::lookup;
+use remex::offline::adoption::{Adopter, Conversion, Decision, Founding, Origin};
+use remex_etcd::import::EtcdSnapshot;
 
+use super::convert::Converter;
+use super::progress::Progress;
 use super::{Adoption, FOLDER, Found};
 use crate::server::bind::bind;
-use crate::server::conversion::{create_snapshot, failed};
+use crate::server::conversion::failed;
 use crate::server::settings::Server;
 use crate::server::{not_opened, notify, secure};
 use crate::terminal::exit::Failure;
 
-/// Pause between two rounds. A member that still runs etcd logs each of them.
+/// Pause between two rounds while a voter is missing. A member that still runs etcd logs each of them.
 const PAUSE: Duration = Duration::from_millis(300);
+
+/// Pause between two rounds once all voters run Remex. Clients are waiting then.
+const SHORT_PAUSE: Duration = Duration::from_millis(20);
 
 /// Interval at which a waiting node repeats its reason.
 const REMINDER_INTERVAL: Duration = Duration::from_secs(30);
 
-const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+/// The data of this member in both forms.
+struct OwnData {
+    /// A failure matters only if this member has the newest log.
+    etcd: Result<EtcdSnapshot, Failure>,
+    converter: Converter,
+}
 
 pub(super) async fn run(adoption: &Adoption, found: Found, server: &Server) -> Result<(), Failure> {
     let Found { origin, state } = found;
     // The first swapped member must refuse, while the others still run etcd and have a quorum.
-    let accepted_losses = match (&state, &server.etcd) {
-        (Ok(_), Some(etcd)) => adoption.check_accounts(etcd)?,
-        _ => Vec::new(),
-    };
-    let unfinished = adoption.first_config(&server.node).data_dir;
-    let (mut adopter, scratch) =
-        (open(origin, &unfinished, server).await?, unfinished.join("import"));
-    remove(&scratch)?;
-    let mut logged = (String::new(), Instant::now());
-    loop {
-        let reason = match adopter.ask().await.map_err(not_opened)? {
-            Decision::Missing(members) => format!(
-                "waiting until all voters run Remex with --adopt: {}; if one cannot start, start \
-                 etcd again, and remove that member first",
-                members.join(", ")
-            ),
-            Decision::Follow(name) => format!("waiting for {name}, which has the newest data"),
-            Decision::Excluded(name) => return Err(excluded(adoption, &name)),
-            Decision::Join(incarnation) => {
-                tracing::info!("the cluster has adopted the data of etcd; this node fetches it");
-                adopter.join(incarnation);
-                break;
-            }
-            Decision::Create(founding) => {
-                let converted =
-                    Box::pin(convert(adoption, state?, &accepted_losses, &scratch, &server.node))
-                        .await;
-                let created = converted.and_then(|it| Ok(adopter.create(founding, &it)?));
-                created.and(remove(&scratch))?;
-                break;
-            }
-        };
-        if reason != logged.0 || logged.1.elapsed() >= REMINDER_INTERVAL {
-            announce(&reason);
-            logged = (reason, Instant::now());
+    if let (Ok(data), Some(etcd)) = (&state, &server.etcd) {
+        for loss in adoption.check_accounts(data, etcd.accepts_account_loss)? {
+            tracing::warn!("{loss}");
         }
-        tokio::time::sleep(PAUSE).await;
+    }
+    let node = adoption.first_config(&server.node);
+    let mut adopter = open(origin, &node.data_dir, server).await?;
+    // The conversion can take long, so a node that may not join learns that first.
+    if let Decision::Excluded(name) = adopter.ask().await.map_err(not_opened)? {
+        return Err(excluded(adoption, &name));
+    }
+    let engine = adopter.engine();
+    let own =
+        in_thread(adoption, &node, move |adoption, node| convert(adoption, node, &engine, state))
+            .await?;
+    match wait(&adopter).await? {
+        Outcome::Create(founding) => {
+            let conversion =
+                in_thread(adoption, &node, |adoption, node| create(adoption, node, own, founding))
+                    .await?;
+            adopter.store(conversion)?;
+        }
+        Outcome::Join(incarnation) => {
+            adopter.join(incarnation);
+            catch_up(&mut adopter, own.converter.conversion).await?;
+        }
+        Outcome::Excluded(name) => return Err(excluded(adoption, &name)),
     }
     Ok(adopter.finish(&server.node.data_dir).await?)
+}
+
+/// A final [`Decision`].
+enum Outcome {
+    Create(Founding),
+    Join(remex_model::Incarnation),
+    Excluded(String),
+}
+
+/// Asks the other members until they have agreed.
+async fn wait(adopter: &Adopter) -> Result<Outcome, Failure> {
+    let mut logged_reason = String::new();
+    let mut logged_at = Instant::now();
+    loop {
+        let (reason, pause) = match adopter.ask().await.map_err(not_opened)? {
+            Decision::Create(founding) => return Ok(Outcome::Create(founding)),
+            Decision::Join(incarnation) => return Ok(Outcome::Join(incarnation)),
+            Decision::Excluded(name) => return Ok(Outcome::Excluded(name)),
+            Decision::Follow(name) => {
+                (format!("waiting for {name}, which has the newest data"), SHORT_PAUSE)
+            }
+            Decision::Missing(members) => {
+                let reason = format!(
+                    "waiting until all voters run Remex with --adopt: {}; if one cannot start, \
+                     start etcd again, and remove that member first",
+                    members.join(", ")
+                );
+                (reason, PAUSE)
+            }
+        };
+        if reason != logged_reason || logged_at.elapsed() >= REMINDER_INTERVAL {
+            announce(&reason);
+            logged_reason = reason;
+            logged_at = Instant::now();
+        }
+        // The last voter should not have to wait for the end of a pause.
+        tokio::time::timeout(pause, adopter.wait_for_newcomer()).await.ok();
+    }
 }
 
 /// Opens only the peer ports, so that clients are refused at once and use the members that still run etcd.
@@ -88,53 +124,79 @@ async fn open(origin: Origin, unfinished: &Path, server: &Server) -> Result<Adop
     Adopter::open(&config, origin, sockets).map_err(not_opened)
 }
 
-/// Returns the path of a snapshot with the data.
-async fn convert(
+/// Runs long work, while the node keeps responding to the other members and to signals.
+async fn in_thread<T: Send + 'static>(
     adoption: &Adoption,
-    state: EtcdSnapshot,
-    accepted_losses: &[String],
-    scratch: &Path,
     node: &Config,
-) -> Result<PathBuf, Failure> {
-    adoption.check_state(&state, node)?;
-    announce("this member has the newest data of etcd, and converts it in a temporary node");
-    let (needs, logged) = (state.needs(), Cell::new(Instant::now()));
-    let progress = |progress| {
-        if let Progress::Copying { keys, total } = progress
-            && logged.get().elapsed() >= PROGRESS_INTERVAL
-        {
-            announce(&format!("converted {keys} of {total} keys"));
-            logged.set(Instant::now());
+    work: impl FnOnce(&Adoption, &Config) -> Result<T, Failure> + Send + 'static,
+) -> Result<T, Failure> {
+    let adoption = adoption.clone();
+    let node = node.clone();
+    tokio::task::spawn_blocking(move || work(&adoption, &node)).await.map_err(failed)?
+}
+
+/// Converts the database of this member, which has only committed writes. They count whichever member has the newest log.
+fn convert(
+    adoption: &Adoption,
+    node: &Config,
+    engine: &Path,
+    etcd: Result<EtcdSnapshot, Failure>,
+) -> Result<OwnData, Failure> {
+    let not_converted = |error| adoption.not_converted(&error);
+    let etcd = etcd.and_then(|etcd| adoption.check_state(&etcd, node).map(|_| etcd));
+    let progress = Progress::new(announce, Arc::default());
+    let mut converter = Converter::open(engine, node, &progress).map_err(not_converted)?;
+    if let Ok(etcd) = &etcd {
+        converter = converter.convert_stored(etcd, &progress).map_err(not_converted)?;
+    }
+    converter.conversion.check_space().map_err(not_converted)?;
+    Ok(OwnData { etcd, converter })
+}
+
+/// Returns the first state of the cluster.
+fn create(
+    adoption: &Adoption,
+    node: &Config,
+    own: OwnData,
+    founding: Founding,
+) -> Result<Conversion, Failure> {
+    let etcd = own.etcd?;
+    announce("this member has the newest data of etcd, and creates the cluster");
+    let progress = Progress::new(announce, Arc::default());
+    let converted = own.converter.convert_all(&etcd, &progress, |_| Ok(()));
+    let mut conversion = converted.map_err(|error| adoption.not_converted(&error))?.conversion;
+    let tables = adoption.found(&mut conversion, founding, &etcd, node)?;
+    tracing::info!(
+        keys = etcd.keys(),
+        leases = tables.leases.len(),
+        users = tables.rules.users.len(),
+        revision = conversion.revision().get(),
+        "converted the data of etcd"
+    );
+    Ok(conversion)
+}
+
+async fn catch_up(adopter: &mut Adopter, mut conversion: Conversion) -> Result<(), Failure> {
+    let own = conversion.revision();
+    match adopter.catch_up(&mut conversion).await {
+        Ok(()) => {
+            let fetched = conversion.revision().get() - own.get();
+            tracing::info!(
+                fetched,
+                "the cluster has adopted the data of etcd; this node has all its revisions"
+            );
+            Ok(adopter.store(conversion)?)
         }
-    };
-    let fill = async |target| {
-        let importer = Importer::copy(state, target, false, &progress).await.map_err(failed)?;
-        importer.finish_without_gap().await.map_err(failed)
-    };
-    let (snapshot, summary) = Box::pin(create_snapshot(scratch, node, &needs, fill)).await?;
-    for omission in &summary.accounts.omissions {
-        tracing::warn!("{omission}");
+        Err(reason) => {
+            tracing::warn!(%reason, "the cluster has adopted the data of etcd; this node cannot use its own copy, and fetches all of it");
+            Ok(())
+        }
     }
-    if summary.accounts.omissions.len() > accepted_losses.len() {
-        let cause = "the conversion has failed for the accounts above";
-        return Err(adoption.refuse(cause).remedy("start Remex again, or start etcd"));
-    }
-    if let Some(Err(status)) = &summary.authentication {
-        let cause = format!("Remex cannot enable its users: {}", status.message());
-        return Err(adoption.refuse(cause).remedy("start etcd again, and correct the user root"));
-    }
-    let (keys, leases, users) = (summary.keys, summary.leases, summary.accounts.users);
-    tracing::info!(keys, leases, users, revision = summary.revision, "converted the data of etcd");
-    Ok(snapshot)
 }
 
 fn announce(text: &str) {
     tracing::info!("{text}");
     notify::send_ready(text);
-}
-
-fn remove(folder: &Path) -> Result<(), Failure> {
-    if lookup::exists(folder)? { fs::remove_dir_all(folder).map_err(failed) } else { Ok(()) }
 }
 
 fn excluded(adoption: &Adoption, name: &str) -> Failure {

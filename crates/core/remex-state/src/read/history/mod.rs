@@ -31,7 +31,7 @@ use super::time::with_time;
 use crate::error::{Fatal, ReadError};
 use crate::state::State;
 use crate::tables::change_log::ChangeLog;
-use crate::tables::stamps::stamp_of;
+use crate::tables::stamps::{known, stamp_of};
 
 /// The [`row_cost`](remex_engine::row_cost) of one turn of a search. Writes wait for at most one turn.
 const STEP_COST: u64 = 256;
@@ -177,7 +177,7 @@ impl ChangeReader {
             Some(_) | None => return Ok(None),
         };
         if let Some((time_ms, user_id)) = written {
-            change.time_ms = Some(time_ms);
+            change.time_ms = known(time_ms);
             change.user = match self.users.entry(user_id) {
                 Entry::Occupied(entry) => entry.get().clone(),
                 Entry::Vacant(entry) => {

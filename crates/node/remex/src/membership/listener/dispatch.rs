@@ -2,8 +2,9 @@
 
 use std::sync::Weak;
 
-use remex_model::{ClusterId, Error, ErrorCode, NodeId, VotingRole};
+use remex_model::{ClusterId, Error, ErrorCode, NodeId};
 
+use super::adoption;
 use crate::membership::changes::incoming::{
     handle_join, handle_leader_request, handle_leave_for_repair,
 };
@@ -54,7 +55,11 @@ async fn dispatch(
         PeerRequest::Lead { request, ttl_ms } => {
             handle_leader_request(local, from, request, ttl_ms).await?
         }
-        PeerRequest::Adopt => confirm_adoption(local, from)?,
+        PeerRequest::Adopt => adoption::confirm(local, from)?,
+        PeerRequest::FirstState => adoption::send_first_state(local, from).await?,
+        PeerRequest::AdoptedChanges { after, through } => {
+            adoption::send_changes(local, from, after, through).await?
+        }
         PeerRequest::Ca(request) => parts.certificates.handle_forwarded(from, request)?,
         PeerRequest::Report { since } => report(parts, from, since)?,
         PeerRequest::LeaveForRepair => handle_leave_for_repair(local, from)?,
@@ -67,22 +72,6 @@ async fn dispatch(
         PeerRequest::TakeName { name } => handle_offered_name(local, from, name)?,
         PeerRequest::Replaces { cluster, old } => parts.replacement.report(from, cluster, old),
     })
-}
-
-/// Tells a node whether it belongs to the cluster that an adoption has created. Learners need not have taken part.
-fn confirm_adoption(local: &LocalNode, from: &Handshake) -> Result<PeerResponse, Error> {
-    let membership = local.require_replica()?.cluster.membership();
-    match membership.get(from.node.id).filter(|(member, _)| !member.is_pending()) {
-        Some((it, role))
-            if it.incarnation == from.node.incarnation || role == VotingRole::Learner =>
-        {
-            Ok(PeerResponse::Adopted(it.incarnation))
-        }
-        _ if membership.is_empty() => {
-            Err(Error::new(ErrorCode::NotReady, "this node has no data yet"))
-        }
-        _ => Err(Error::new(ErrorCode::Conflict, format!("{from} is not a member"))),
-    }
 }
 
 fn report(parts: &MembershipParts, from: &Handshake, since: u64) -> Result<PeerResponse, Error> {

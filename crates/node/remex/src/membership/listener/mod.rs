@@ -1,6 +1,7 @@
 //! Accepts the connections of other nodes. Passes the Raft messages of peers to the driver thread, responds
 //! to requests, and sends snapshots.
 
+mod adoption;
 pub(super) mod dispatch;
 mod receive;
 mod strangers;

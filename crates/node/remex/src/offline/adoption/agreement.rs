@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use remex_model::{Incarnation, Member, MemberChange, MemberRole, Membership, NodeId, Term};
+use remex_model::{Incarnation, Index, Member, MemberChange, MemberRole, Membership, NodeId, Term};
 
 use super::{Decision, Founding, Offer, Origin};
 use crate::OpenError;
 use crate::disk::random;
+use crate::shared::clock::WallTime;
 
 /// The nodes that have responded in one round, including this one.
 pub(super) type Offers = BTreeMap<NodeId, (Member, Offer)>;
@@ -33,8 +34,24 @@ pub(super) fn decide(
     if best.id != origin.id {
         return Ok(Decision::Follow(best.name.clone()));
     }
-    let term = offers.values().map(|(_, offer)| offer.term).max().unwrap_or(Term(0));
-    Ok(Decision::Create(Founding { membership: list_members(origin, offers, has_tls)?, term }))
+    found(origin, offers, has_tls).map(Decision::Create)
+}
+
+/// Returns the cluster that this node creates after these offers.
+pub(super) fn found(
+    origin: &Origin,
+    offers: &Offers,
+    has_tls: bool,
+) -> Result<Founding, OpenError> {
+    let term = offers.values().map(|(_, offer)| offer.term).fold(Term(1), Term::max);
+    let (_, last_index) = origin.offer.last;
+    Ok(Founding {
+        membership: list_members(origin, offers, has_tls)?,
+        // The index 1 would be that of a cluster without data.
+        index: last_index.max(Index(2)),
+        term,
+        time_ms: u64::try_from(WallTime::now().since_1970().as_millis()).unwrap_or(u64::MAX),
+    })
 }
 
 fn list_members(origin: &Origin, offers: &Offers, has_tls: bool) -> Result<Membership, OpenError> {
@@ -69,7 +86,7 @@ fn list_members(origin: &Origin, offers: &Offers, has_tls: bool) -> Result<Membe
 
 #[cfg(test)]
 mod tests {
-    use remex_model::{ClusterId, Index};
+    use remex_model::ClusterId;
 
     use super::*;
 
@@ -104,7 +121,7 @@ mod tests {
         let Decision::Create(founding) = decide_with(&[[3, 9, 8], [2, 50, 7], [3, 9, 7]]) else {
             panic!("the member 1 has the newest log");
         };
-        let Founding { membership, term } = founding;
+        let Founding { membership, term, .. } = founding;
         assert_eq!((membership.voters().count(), membership.len(), term), (3, 4, Term(52)));
     }
 }

@@ -1,41 +1,54 @@
 //! Internal to Remex: the members of another store with a Raft log become a cluster, with the same ids. See
 //! `docs/explanation/decisions/019-adopting-etcd.md`.
 //!
-//! Each node asks all others for their offers. Once all voters have responded, the one with the newest log creates the
-//! cluster from its data, and starts. The others learn this from its next response, start without data, and fetch a snapshot.
+//! Each node converts its own data, also long before the swap ([`Conversion`]). Then it asks all others for their offers.
+//! Once all voters have responded, the one with the newest log creates the cluster from its data, and starts. The others learn
+//! this from its next response, and fetch the revisions that they lack. A node that cannot do so starts without data, and
+//! fetches a snapshot.
 //!
 //! Invariants:
 //! - A node gets a new incarnation whenever its original data has changed. So a cluster that lists the incarnation of a voter
 //!   has considered its present data.
 //! - A data directory is prepared under another name. So it is complete once it exists, and an earlier crash has no effect.
+//! - Only a running node sends the first state, so the cluster has only one. A node uses it only if its keys have the same sum.
 
 mod agreement;
+mod catch_up;
+mod conversion;
+mod key_sum;
 mod responder;
+mod space;
+mod unfinished;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io;
-use std::path::Path;
-use std::sync::Arc;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
 
 use remex_model::{
-    ClusterId, ErrorCode, Incarnation, Member, MemberRole, Membership, NodeId, Term,
+    ClusterId, ErrorCode, Incarnation, Index, Member, MemberRole, Membership, NodeId, Term,
 };
 use tokio::net::TcpListener;
+use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
 use self::agreement::Offers;
+pub use self::conversion::{Conversion, SmallTables};
+pub use self::key_sum::{KeySum, Summand};
 use self::responder::Responder;
-use super::{begin_log, install_state};
+pub use self::space::{DiskNeed, available_bytes};
+pub use self::unfinished::Unfinished;
+use super::begin_log;
 use crate::config::timeouts::PeerTimeouts;
 pub use crate::disk::contents::ADOPTED;
 use crate::disk::data_directory::Directory;
-use crate::disk::file_ops::{if_exists, read_file, remove_folder, replace};
+use crate::disk::file_ops::{add_checksum, replace};
 use crate::disk::identity::{Identity, Phase};
+use crate::disk::names::FIRST_STATE;
 use crate::disk::peer_marks::PeerMarks;
-use crate::disk::placement;
 use crate::peers::protocol::authenticate::REFUSAL;
-use crate::peers::protocol::client::send_request;
+use crate::peers::protocol::client::{RequestError, send_request};
 use crate::peers::protocol::handshake::Handshake;
 use crate::peers::protocol::request::PeerRequest;
 pub use crate::peers::protocol::response::Offer;
@@ -76,6 +89,17 @@ pub struct Founding {
     membership: Membership,
     /// Some clients ignore a member whose term is lower than an earlier one of the same cluster id.
     term: Term,
+    index: Index,
+    time_ms: u64,
+}
+
+impl Founding {
+    /// Returns the cluster that this member would create if no other one had changed its name.
+    pub fn rehearse(origin: &Origin, config: &Config) -> Result<Self, OpenError> {
+        let own = Member { id: origin.id, name: config.node_name(), ..Member::default() };
+        let offers = Offers::from([(origin.id, (own, origin.offer))]);
+        agreement::found(origin, &offers, config.security.tls.is_some())
+    }
 }
 
 /// A node that takes part in an adoption. The other store must not change its data meanwhile.
@@ -96,24 +120,7 @@ impl Adopter {
         origin: Origin,
         sockets: Vec<TcpListener>,
     ) -> Result<Self, OpenError> {
-        config.check()?;
-        let directory = Directory::open_with(&config.data_dir, &placement::configured(config))?;
-        let (path, fingerprint) = (directory.path(), origin.fingerprint.as_bytes());
-        let mut identity =
-            Identity { id: origin.id, ..Identity::new(config.node_name(), Phase::Fresh)? };
-        let stored = if_exists(read_file(&path.join(ADOPTED)))
-            .map_err(|source| OpenError::DataDir { path: path.join(ADOPTED), source })?;
-        if stored.is_some_and(|stored| stored == fingerprint)
-            && let Some(earlier) = directory.read_identity()?
-        {
-            identity.incarnation = earlier.incarnation;
-        }
-        directory.write_identity(&identity)?;
-        directory.remove_engine()?;
-        remove_folder(&directory.log())
-            .and_then(|()| replace(path, ADOPTED, fingerprint))
-            .map_err(|source| OpenError::DataDir { path: path.to_owned(), source })?;
-
+        let Unfinished { directory, identity } = Unfinished::open(config, &origin)?;
         let address = config.peer_advertise.clone().unwrap_or_default();
         let member = identity.member(address, config.client_url.clone());
         let responder = Arc::new(Responder {
@@ -121,6 +128,8 @@ impl Adopter {
             security: config.security.clone(),
             timeouts: PeerTimeouts::of(config),
             offer: origin.offer,
+            awaited: Mutex::new(origin.members.iter().map(|(member, _)| member.id).collect()),
+            newcomer: Notify::new(),
         });
         let listeners = sockets.into_iter().map(|it| Arc::clone(&responder).run(it)).collect();
         let others = origin.members.iter().filter(|(member, _)| member.id != origin.id);
@@ -128,8 +137,7 @@ impl Adopter {
         Ok(Self { origin, directory, identity, addresses, responder, listeners })
     }
 
-    /// Asks all other members once.
-    pub async fn ask(&self) -> Result<Decision, OpenError> {
+    fn send_to_all(&self) -> JoinSet<(Result<(Handshake, PeerResponse), RequestError>, String)> {
         let mut requests = JoinSet::new();
         for address in &self.addresses {
             let (local, address) = (Arc::clone(&self.responder), address.clone());
@@ -139,6 +147,12 @@ impl Adopter {
                 (send_request(security, handshake, &address, None, request, limit).await, address)
             });
         }
+        requests
+    }
+
+    /// Asks all other members once.
+    pub async fn ask(&self) -> Result<Decision, OpenError> {
+        let mut requests = self.send_to_all();
         let Responder { handshake, offer, security, .. } = &*self.responder;
         let (mut offers, mut failures) = (Offers::new(), BTreeMap::new());
         while let Some(Ok((result, address))) = requests.join_next().await {
@@ -165,28 +179,59 @@ impl Adopter {
         agreement::decide(&self.origin, &offers, &failures, security.tls.is_some())
     }
 
-    /// Stores the first state of the cluster. Blocks the thread.
-    pub fn create(&mut self, founding: Founding, snapshot: &Path) -> Result<(), OpenError> {
-        let state =
-            install_state(&self.directory, snapshot, founding.membership).map_err(|error| {
-                let path = self.directory.path().display();
-                OpenError::Recovery(format!(
-                    "cannot store the data in {path}: {error}; check this disk"
-                ))
-            })?;
-        begin_log(&self.directory, self.origin.cluster, self.origin.id, &state, founding.term)?;
+    /// Waits until a member asks this node for the first time. The next round can then have another result.
+    pub async fn wait_for_newcomer(&self) {
+        self.responder.newcomer.notified().await;
+    }
+
+    /// Returns the folder for the [`Conversion`].
+    pub fn engine(&self) -> PathBuf {
+        self.directory.engine()
+    }
+
+    /// After [`Decision::Join`], completes a conversion with the help of any member that runs.
+    pub async fn catch_up(&self, conversion: &mut Conversion) -> io::Result<()> {
+        // A silent member would delay all attempts after it, so those that respond first are tried first.
+        let mut responses = self.send_to_all();
+        let mut result = Err(io::Error::other("no member responds"));
+        while let Some(Ok((response, address))) = responses.join_next().await {
+            if matches!(response, Ok((_, PeerResponse::Adopted(_)))) {
+                result = catch_up::run(&self.responder, &address, conversion).await;
+            }
+            if result.is_ok() {
+                break;
+            }
+        }
+        result
+    }
+
+    /// Makes a complete conversion the data of this node. Blocks the thread.
+    pub fn store(&mut self, mut conversion: Conversion) -> Result<(), OpenError> {
+        let first = conversion.first.take().expect("the conversion is complete");
+        let mut content = first.to_bytes().to_vec();
+        add_checksum(&mut content);
+        let path = self.directory.path();
+        conversion
+            .flush()
+            .and_then(|()| replace(path, FIRST_STATE, &content))
+            .map_err(|source| OpenError::DataDir { path: path.to_owned(), source })?;
+        let Origin { cluster, id, .. } = self.origin;
+        begin_log(&self.directory, cluster, id, &conversion.state, first.tables.term)?;
         self.identity.has_log = true;
         Ok(())
     }
 
-    /// Prepares a node that will fetch the state from the cluster.
+    /// Takes the incarnation under which the cluster lists this node.
     pub fn join(&mut self, incarnation: Incarnation) {
         self.identity.incarnation = incarnation;
     }
 
-    /// After [`Adopter::create`] or [`Adopter::join`], closes the ports, and gives the data directory its final name.
+    /// Closes the ports, and gives the data directory its final name. Without [`Adopter::store`], the node will fetch a snapshot.
     pub async fn finish(mut self, data_dir: &Path) -> Result<(), OpenError> {
         self.listeners.shutdown().await;
+        if !self.identity.has_log {
+            self.directory.remove_engine()?;
+        }
         let phase = Phase::Member { cluster: self.origin.cluster, initial_members: Vec::new() };
         self.directory.write_identity(&Identity { phase, ..self.identity })?;
         // At its first start, the node finds its own address in this file.

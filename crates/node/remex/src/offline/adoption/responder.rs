@@ -1,14 +1,16 @@
 //! Responds on the peer port while the node waits for the other members.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
-use remex_model::{Error, ErrorCode};
+use remex_model::{Error, ErrorCode, NodeId};
 use remex_ops::refused_connections::{Line, RefusedConnections};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
 use super::Offer;
@@ -19,6 +21,7 @@ use crate::peers::protocol::frame::{self, HANDSHAKE_BYTES_MAX};
 use crate::peers::protocol::handshake::{Handshake, HandshakeReply, Purpose, Refusal, RefusalCode};
 use crate::peers::protocol::request::PeerRequest;
 use crate::peers::protocol::response::PeerResponse;
+use crate::unpoisoned::lock;
 
 const CONNECTIONS_MAX: usize = 64;
 
@@ -33,6 +36,10 @@ pub(super) struct Responder {
     pub(super) security: Security,
     pub(super) timeouts: PeerTimeouts,
     pub(super) offer: Offer,
+    /// The members that have not asked for the offer yet.
+    pub(super) awaited: Mutex<BTreeSet<NodeId>>,
+    /// Is notified when one of them asks.
+    pub(super) newcomer: Notify,
 }
 
 impl Responder {
@@ -79,6 +86,9 @@ impl Responder {
         let reply = HandshakeReply::Accepted(self.handshake.clone());
         frame::write(&mut stream, |out| reply.encode(format, out)).await?;
         let request = frame::read(&mut stream, buffer, HANDSHAKE_BYTES_MAX).await?;
+        if lock(&self.awaited).remove(&remote.node.id) {
+            self.newcomer.notify_one();
+        }
         let response = match PeerRequest::decode(request) {
             Ok(PeerRequest::Adopt) => PeerResponse::Offer(self.offer),
             _ => PeerResponse::Error(Error::new(ErrorCode::NotReady, BUSY).retry_after(1000)),

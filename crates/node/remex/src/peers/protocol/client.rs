@@ -54,7 +54,7 @@ pub(crate) async fn send_request(
     let left = deadline.saturating_duration_since(Instant::now());
     let asking = frame::within(left, async {
         frame::write(&mut stream, |out| request.encode(out)).await?;
-        let payload = frame::read(&mut stream, &mut buffer, frame::HANDSHAKE_BYTES_MAX).await?;
+        let payload = frame::read(&mut stream, &mut buffer, request.response_bytes_max()).await?;
         PeerResponse::decode(payload).map_err(io::Error::other)
     });
     match asking.await {

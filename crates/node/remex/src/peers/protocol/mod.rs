@@ -23,6 +23,7 @@ pub(crate) mod client;
 pub(crate) mod connect;
 pub(crate) mod enroll;
 mod error;
+pub(crate) mod first_state;
 pub(crate) mod frame;
 pub(crate) mod handshake;
 pub(crate) mod port;

@@ -11,7 +11,7 @@
 //!           | 13 replaces, u64 cluster, u64 node
 //!           | 14 take id, u64 cluster, u64 node | 15 move, u64 ms left, u64 node, bytes address
 //!           | 16 report, u64 first second | 17 promote if ready, u64 ms left, u64 node
-//!           | 18 adopt
+//!           | 18 adopt | 23 first state | 24 adopted changes, u64 after, u64 through
 //!           | 20 CA, u8 0 create token, u32 seconds
 //!           | 20 CA, u8 1 sign, bytes token, bytes name, hosts, bytes public key
 //!           | 22 take name, bytes name
@@ -22,11 +22,12 @@
 use bytes::Bytes;
 use remex_model::{
     ClusterId, ClusterVersion, DecodeError, Decoder, Encoder, Member, MemberAction, MemberRole,
-    NodeId,
+    NodeId, Revision,
 };
 
 use super::ca_request::CaRequest;
 use super::error::{decode_optional, encode_optional};
+use super::frame::{HANDSHAKE_BYTES_MAX, PAYLOAD_BYTES_MAX};
 use crate::disk::identity::{decode_all, encode_all};
 
 /// A request of one node to another.
@@ -68,6 +69,10 @@ pub(crate) enum PeerRequest {
     Report { since: u64 },
     /// Asks for the progress of an [adoption](crate::offline::adoption), in which the sender takes part.
     Adopt,
+    /// Asks for the state on which the members of an adoption have agreed.
+    FirstState,
+    /// Asks for the first changes after a revision, which the sender lacks for that state.
+    AdoptedChanges { after: Revision, through: Revision },
     /// Asks a member that has the key of the CA for a join token or a certificate.
     Ca(CaRequest),
 }
@@ -164,6 +169,14 @@ impl LeaderRequest {
 }
 
 impl PeerRequest {
+    /// Returns the size of the largest valid response.
+    pub(super) fn response_bytes_max(&self) -> usize {
+        match self {
+            Self::FirstState | Self::AdoptedChanges { .. } => PAYLOAD_BYTES_MAX,
+            _ => HANDSHAKE_BYTES_MAX,
+        }
+    }
+
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         let mut encoder = Encoder::new(out);
         let mut begin = |kind: u8, number: u64| {
@@ -197,6 +210,11 @@ impl PeerRequest {
                 encoder.bytes(name.as_bytes());
             }
             Self::Adopt => encoder.u8(18),
+            Self::FirstState => encoder.u8(23),
+            Self::AdoptedChanges { after, through } => {
+                begin(24, after.get());
+                encoder.u64(through.get());
+            }
             Self::LeaveForRepair => encoder.u8(8),
             Self::Report { since } => begin(16, *since),
             Self::Claim { cluster, id } => {
@@ -260,6 +278,11 @@ impl PeerRequest {
                 Self::Lead { request, ttl_ms }
             }
             18 => Self::Adopt,
+            23 => Self::FirstState,
+            24 => Self::AdoptedChanges {
+                after: Revision(decoder.u64("last known revision")?),
+                through: Revision(decoder.u64("last wanted revision")?),
+            },
             8 => Self::LeaveForRepair,
             9 => Self::Claim {
                 cluster: cluster(&mut decoder)?,
@@ -315,6 +338,8 @@ mod tests {
         let mut requests = vec![
             PeerRequest::Describe,
             PeerRequest::Adopt,
+            PeerRequest::FirstState,
+            PeerRequest::AdoptedChanges { after: Revision(3), through: Revision(8) },
             PeerRequest::TakeName { name: "n4".to_owned() },
             PeerRequest::Promise { cluster, members: members.clone() },
             PeerRequest::Release { cluster },

@@ -9,6 +9,7 @@
 //!             u8 retry, u64 pause ms
 //!           | 7 report, bytes
 //!           | 8 offer, u64 last term, u64 last index, u64 applied, u64 term | 9 adopted, u64 incarnation
+//!           | 10 adopted data, bytes
 //!           | 20 join token, bytes | 21 certificate, bytes
 //! ```
 
@@ -58,6 +59,8 @@ pub(crate) enum PeerResponse {
     Offer(Offer),
     /// The adoption is complete, and the cluster lists the sender of the request with this incarnation.
     Adopted(Incarnation),
+    /// The encoded first state of an adopted cluster, or some of its changes.
+    AdoptedData(Bytes),
     /// A new join token.
     JoinToken(JoinToken),
     /// The certificate of a new node, in the format DER.
@@ -109,6 +112,10 @@ impl PeerResponse {
                 encoder.u8(9);
                 encoder.u64(incarnation.get());
             }
+            Self::AdoptedData(data) => {
+                encoder.u8(10);
+                encoder.bytes(data);
+            }
             Self::JoinToken(token) => {
                 encoder.u8(20);
                 encoder.bytes(token.reveal().as_bytes());
@@ -151,6 +158,7 @@ impl PeerResponse {
                 term: Term(decoder.u64("term")?),
             }),
             9 => Self::Adopted(Incarnation(decoder.u64("incarnation")?)),
+            10 => Self::AdoptedData(decoder.bytes("adopted data")?),
             20 => Self::JoinToken(decode_token(&mut decoder)?),
             21 => Self::Certificate(decoder.bytes("certificate")?.to_vec()),
             other => return Err(DecodeError::unknown("reply", other)),
@@ -179,6 +187,7 @@ mod tests {
                 term: Term(2),
             }),
             PeerResponse::Adopted(Incarnation(6)),
+            PeerResponse::AdoptedData("data".into()),
             PeerResponse::Report("report".into()),
             PeerResponse::Joined { cluster: ClusterId(7) },
             PeerResponse::MembershipChanged { member: member(1), role: MemberRole::Learner },

@@ -187,6 +187,11 @@ impl Drop for HoldGuard<'_> {
 }
 
 impl SnapshotServer {
+    /// Returns the state, for a member that lacks only some changes.
+    pub(crate) fn state(&self) -> SharedState<LsmEngine> {
+        Arc::clone(&self.state)
+    }
+
     pub(crate) fn new(
         snapshot_dir: SnapshotDir,
         cluster: ClusterId,

@@ -1,4 +1,5 @@
 //! `remex as etcd --check`: reports what will differ from etcd, and what would stop the start. It changes nothing.
+//! `--prepare` does the same, and keeps the converted data.
 
 use serde::Serialize;
 
@@ -8,6 +9,7 @@ use super::{OPTION_NAMES, plan};
 use crate::commands::run::imitate::serve_options::ServeOptions;
 use crate::commands::transfer::counted;
 use crate::options::Globals;
+use crate::server::adopt::Rehearsal;
 use crate::server::check;
 use crate::server::logs::{LogFormat, Logs};
 use crate::server::settings::{Flags, Layers, shown};
@@ -31,6 +33,10 @@ struct Report {
     valid: bool,
     /// Whether the directory has data of etcd, and the command line lacks `--adopt`.
     needs_adopt: bool,
+    /// Whether `--prepare` has kept the converted data.
+    prepared: bool,
+    #[serde(skip)]
+    wants_preparation: bool,
     data: Vec<String>,
     differences: Vec<String>,
     ignored: Vec<String>,
@@ -65,6 +71,7 @@ impl Report {
             ignored: describe(&given, Support::Ignored),
             notes: given.remarks.clone(),
             problems: given.refusals().collect(),
+            wants_preparation: given.is_on("prepare") && !given.is_on("check"),
             ..Self::default()
         };
         let defaults = DEFAULTS.iter().filter(|(name, _)| given.get(name).is_none());
@@ -85,7 +92,16 @@ impl Report {
         (self.notes, self.needs_adopt) = (plan.remarks, adoption.is_some() && !adopts);
         let layers = Layers::read(Flags(plan.settings), options.config.as_deref());
         let layers = layers.map_err(|failure| failure.message)?;
-        let findings = check::run(&layers, Some(etcd), adoption.as_ref());
+        if self.wants_preparation && adoption.is_none() {
+            return Err(
+                "--data-dir has no data of etcd to prepare; use the same --data-dir as etcd"
+                    .to_owned(),
+            );
+        }
+        let keeps = self.wants_preparation && self.problems.is_empty();
+        let kind = if keeps { Rehearsal::Prepare } else { Rehearsal::Check };
+        let findings = check::run(&layers, Some(etcd), adoption.as_ref().map(|it| (it, kind)));
+        self.prepared = findings.is_prepared;
         self.data = findings.data;
         let problems = findings.problems.into_iter().map(|it| it.translated(OPTION_NAMES));
         self.problems.extend(problems.map(|it| shown::redacted(&layers, &it.message)));
@@ -108,7 +124,14 @@ impl Report {
             (true, false) => "Remex can start with this configuration. ",
             (false, _) => "",
         };
-        format!("{}{verdict}Nothing was changed.\n", sections.collect::<String>())
+        let effect = match (self.prepared, self.wants_preparation) {
+            (true, _) => {
+                "The data is prepared. Prepare the other members too, then stop etcd and start Remex."
+            }
+            (false, true) => "Nothing was prepared.",
+            (false, false) => "Nothing was changed.",
+        };
+        format!("{}{verdict}{effect}\n", sections.collect::<String>())
     }
 }
 

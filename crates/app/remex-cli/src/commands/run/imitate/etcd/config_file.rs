@@ -47,7 +47,8 @@ fn parse(text: &str) -> Result<Given, String> {
                 .extend(uses_discovery(value).then(|| (DISCOVERY_SECTION, "true".to_owned())));
         } else if is_misplaced(&key, value) {
             given.remarks.extend(is_set(value).then(|| describe_ignored(&key)));
-        } else if matches!(&*key, "version" | "check") || !set(&mut given, &key, value)? {
+        } else if matches!(&*key, "version" | "check" | "prepare") || !set(&mut given, &key, value)?
+        {
             unknown.push(key);
         }
     }

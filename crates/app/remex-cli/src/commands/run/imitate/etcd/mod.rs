@@ -82,7 +82,7 @@ pub(super) fn run(words: Vec<String>, globals: &Globals) -> Result<(), Failure> 
     if given.is_on("version") {
         return output::write(version().as_bytes());
     }
-    if given.is_on("check") {
+    if given.is_on("check") || given.is_on("prepare") {
         return check::run(given, &options, globals);
     }
     if let Some(refusal) = given.refusals().next() {

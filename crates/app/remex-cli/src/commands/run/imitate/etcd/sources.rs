@@ -34,7 +34,7 @@ impl Given {
             return given.add_variables(others).map(|()| given);
         };
         let mut file = config_file::read(Path::new(&path))?;
-        let kept = ["config-file", "adopt", "accept-account-loss", "check"];
+        let kept = ["config-file", "adopt", "accept-account-loss", "check", "prepare"];
         file.values.extend(kept.into_iter().filter_map(|name| given.values.remove_entry(name)));
         if !given.values.is_empty() || others.iter().any(|(name, _)| name.starts_with("ETCD_")) {
             file.remarks.push(format!("{path} replaces all other options and variables of etcd"));
@@ -50,7 +50,8 @@ impl Given {
             // Container images use `ETCD_VERSION` for the number of their version.
             match table::find(&name.to_lowercase().replace('_', "-")) {
                 Some((name, row))
-                    if !matches!(name, "version" | "check") && !self.values.contains_key(name) =>
+                    if !matches!(name, "version" | "check" | "prepare")
+                        && !self.values.contains_key(name) =>
                 {
                     let value = remex_input::variable::unquoted(&value);
                     self.set(name, row, value).map_err(|why| format!("{variable}: {why}"))?;

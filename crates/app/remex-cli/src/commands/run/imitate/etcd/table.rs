@@ -33,7 +33,8 @@ const fn row(support: Support, kind: GoFlagKind, names: &'static str, text: &'st
 
 #[rustfmt::skip]
 const ROWS: &[Row] = &[
-    row(Added, Switch, "check", "Reports what will differ from etcd and what would stop the start, and exits. Changes nothing, so etcd may be running."),
+    row(Added, Switch, "check", "Reports what will differ from etcd and what would stop the start, and exits. Converts the data of etcd in `TMPDIR`, compares it and keeps nothing, so etcd may be running."),
+    row(Added, Switch, "prepare", "Like `--check`, but keeps the converted data in the data directory, so that `--adopt` converts only later writes."),
     row(Added, Switch, "adopt", "Takes over the data of etcd in the data directory, and leaves its files untouched. Also `ETCD_ADOPT` or `REMEX_ADOPT`."),
     row(Added, Switch, "accept-account-loss", "Lets `--adopt` and `--check` continue without the users, roles, passwords and permissions that Remex cannot keep. Also `ETCD_ACCEPT_ACCOUNT_LOSS`."),
     row(Differs, Text, "name", "Name of the member, with at most 255 bytes. The default is `default`. A restart can change it, but not to the name of another member. Without the option, a member keeps its name."),

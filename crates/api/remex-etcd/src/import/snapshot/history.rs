@@ -1,0 +1,195 @@
+//! Reads an [`EtcdSnapshot`] for an adoption: the keys at an earlier revision, and the changes after it.
+
+use std::io;
+use std::ops::ControlFlow;
+
+use bytes::Bytes;
+use remex_model::auth::{RuleChange, Rules};
+use remex_model::{ImportedChange, ImportedLease, Key, Revision, SupportedVersions};
+
+use super::{EtcdSnapshot, Place, decode_change, revision_of};
+use crate::convert;
+use crate::import::KeptAccounts;
+use crate::import::bolt::{Database, Entry};
+use crate::import::target::TTL_MIN_S;
+use crate::proto::KeyValue;
+
+/// A current key without its value.
+// Exhaustive: only the program `remex` uses it, through hidden methods.
+#[derive(Clone, Copy, Debug)]
+#[doc(hidden)]
+pub struct KeyOutline<'a> {
+    pub key: &'a [u8],
+    pub create_revision: Revision,
+    pub mod_revision: Revision,
+    pub version: u64,
+    pub lease: u64,
+    pub value_bytes: usize,
+    /// The CRC-32C of the value.
+    pub value_checksum: u32,
+}
+
+impl<'a> KeyOutline<'a> {
+    fn of(key: &'a [u8], place: &Place) -> Self {
+        Self {
+            key,
+            create_revision: revision(place.create_revision),
+            mod_revision: revision(place.mod_revision),
+            version: place.version.cast_unsigned(),
+            lease: convert::lease(place.lease),
+            value_bytes: place.value_bytes,
+            value_checksum: place.value_checksum,
+        }
+    }
+}
+
+#[doc(hidden)]
+impl EtcdSnapshot {
+    /// Returns the revision of the store.
+    pub fn newest(&self) -> Revision {
+        revision(self.revision)
+    }
+
+    /// Returns the last revision in the database. The later ones come from the log, so they may not be committed.
+    pub fn newest_stored(&self) -> Revision {
+        revision(self.logged.first().map_or(self.revision, |change| change.mod_revision - 1))
+    }
+
+    /// Returns the revision after which all changes can be repeated.
+    pub fn oldest(&self) -> Revision {
+        revision(self.breaks.last.max(self.compacted))
+    }
+
+    /// Returns the revision at which clients have compacted the history.
+    pub fn compacted(&self) -> Option<Revision> {
+        (self.compacted > 0).then(|| revision(self.compacted))
+    }
+
+    /// Returns all current keys in order.
+    pub fn outlines(&self) -> impl Iterator<Item = KeyOutline<'_>> {
+        self.places.iter().map(|(key, place)| KeyOutline::of(key, place))
+    }
+
+    /// Returns a current key.
+    pub fn outline<'a>(&self, key: &'a [u8]) -> Option<KeyOutline<'a>> {
+        self.places.get(key).map(|place| KeyOutline::of(key, place))
+    }
+
+    /// Leaves a key out of [`EtcdSnapshot::outlines`] and [`EtcdSnapshot::current`].
+    pub fn skip(&mut self, key: &[u8]) {
+        self.places.remove(key);
+    }
+
+    /// Reads all current keys in order, each as the put that has written it.
+    pub fn current(&self) -> impl Iterator<Item = io::Result<ImportedChange>> {
+        self.records().map(|record| record.map(to_change))
+    }
+
+    /// Reads the changes of the newest revision, or returns `None` if they are too many for one step.
+    pub fn last_changes(&self, bytes_max: usize) -> io::Result<Option<Vec<ImportedChange>>> {
+        let Some(keys) = self.last_changed_keys() else { return Ok(None) };
+        let places = keys.iter().filter_map(|key| self.places.get(key.as_bytes()));
+        if places.map(|place| place.value_bytes).sum::<usize>() > bytes_max {
+            return Ok(None);
+        }
+        let read = |key: &Key| self.last_change_of(key).map(to_change);
+        keys.iter().map(read).collect::<io::Result<_>>().map(Some)
+    }
+
+    /// Reads the keys as they were at a revision that etcd has not compacted. The result has no leases or accounts.
+    pub fn as_of(&self, revision: Revision) -> io::Result<Self> {
+        let last = convert::signed(revision.get());
+        let mut earlier = Self::empty(self.file.try_clone()?, self.file_bytes);
+        earlier.read_keys(last)?;
+        earlier.detach_keys_of(self.missing_leases.clone());
+        for change in self.logged.iter().take_while(|change| change.mod_revision <= last) {
+            earlier.revision = change.mod_revision;
+            match change.version {
+                0 => earlier.remove(&change.key),
+                _ => earlier.insert(change.clone()),
+            }
+        }
+        earlier.revision = last;
+        Ok(earlier)
+    }
+
+    /// Returns the number and the size of the changes after a revision.
+    pub fn measure_changes(&self, after: Revision) -> io::Result<(u64, u64)> {
+        let mut count = self.logged.len() as u64;
+        let mut bytes = self.logged.iter().map(|change| change.value.len() as u64).sum();
+        self.visit_rows(after, &mut |row| {
+            count += 1;
+            bytes += row.value.len() as u64;
+            Ok(ControlFlow::Continue(()))
+        })?;
+        Ok((count, bytes))
+    }
+
+    /// Passes each change after the revision `after` and up to `through` to `visit`, in order.
+    pub fn visit_changes(
+        &self,
+        after: Revision,
+        through: Revision,
+        visit: &mut dyn FnMut(ImportedChange) -> io::Result<()>,
+    ) -> io::Result<()> {
+        self.visit_rows(after, &mut |row| {
+            if revision(revision_of(row.key)?) > through {
+                return Ok(ControlFlow::Break(()));
+            }
+            let mut change = decode_change(row)?;
+            if self.missing_leases.contains(&change.lease) {
+                change.lease = 0;
+            }
+            if !change.key.is_empty() {
+                visit(to_change(change))?;
+            }
+            Ok(ControlFlow::Continue(()))
+        })?;
+        for change in &self.logged {
+            if (after.next()..=through).contains(&revision(change.mod_revision)) {
+                visit(to_change(change.clone()))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn visit_rows(
+        &self,
+        after: Revision,
+        visit: &mut dyn FnMut(Entry<'_>) -> io::Result<ControlFlow<()>>,
+    ) -> io::Result<()> {
+        let database = Database::open(&self.file, self.file_bytes)?;
+        database.visit_from("key", &after.next().get().to_be_bytes(), visit).map(drop)
+    }
+
+    /// Returns the leases, ordered by id. Their time to live starts again, as after a restart of etcd.
+    pub fn restarted_leases(&self) -> Vec<ImportedLease> {
+        let restart = |(id, ttl_s): (&i64, &i64)| {
+            let ttl_ms = TTL_MIN_S.max(*ttl_s).cast_unsigned().saturating_mul(1000);
+            ImportedLease::new(convert::lease(*id), ttl_ms, ttl_ms)
+        };
+        self.leases.iter().map(restart).collect()
+    }
+
+    /// Returns the [accounts that Remex can keep](KeptAccounts), enabled as in etcd.
+    ///
+    /// # Errors
+    /// Fails if they are enabled, but no user has the role root.
+    pub fn rules(&self) -> Result<Rules, remex_model::Error> {
+        let mut rules = KeptAccounts::of(self).rules;
+        if self.accounts.is_enabled {
+            rules.change(&RuleChange::SetEnabled(true), 0, SupportedVersions::OWN.newest)?;
+        }
+        Ok(rules)
+    }
+}
+
+fn revision(number: i64) -> Revision {
+    Revision(number.cast_unsigned())
+}
+
+fn to_change(mut change: KeyValue) -> ImportedChange {
+    // The state keeps the key longer than the value, so it must not share the memory of the whole row.
+    change.key = Bytes::copy_from_slice(&change.key);
+    convert::imported_change(change)
+}

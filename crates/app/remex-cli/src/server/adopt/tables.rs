@@ -1,0 +1,58 @@
+//! Checks and converts what etcd has apart from its keys: leases, accounts and the limits that its data needs.
+
+use remex::Config;
+use remex::offline::adoption::{Conversion, Founding, SmallTables};
+use remex_etcd::import::{Error, EtcdSnapshot, KeptAccounts};
+use remex_model::Limits;
+
+use super::Adoption;
+use crate::server::conversion::raise_limits;
+use crate::server::lost_accounts;
+use crate::terminal::exit::Failure;
+
+impl Adoption {
+    /// Fails if an account would get lost. Returns the losses that the operator has accepted.
+    pub(super) fn check_accounts(
+        &self,
+        etcd: &EtcdSnapshot,
+        accepts_loss: bool,
+    ) -> Result<Vec<String>, Failure> {
+        let losses = KeptAccounts::of(etcd).losses;
+        lost_accounts::check(&losses, accepts_loss)
+            .map_err(|failure| self.refuse(failure.message))?;
+        Ok(losses)
+    }
+
+    /// Fails if Remex cannot store a key or a lease. Returns the limits under which clients can update all keys.
+    pub(super) fn check_state(
+        &self,
+        etcd: &EtcdSnapshot,
+        node: &Config,
+    ) -> Result<Limits, Failure> {
+        if let Some(id) = etcd.find_negative_lease() {
+            return Err(self.refuse(Error::NegativeLease(id)).remedy("revoke it in etcd"));
+        }
+        Ok(raise_limits(node.limits.clone(), &etcd.needs())?.fitted())
+    }
+
+    /// Makes a conversion with all keys of etcd the first state of a cluster, in memory. Returns the tables that it has got.
+    pub(super) fn found(
+        &self,
+        conversion: &mut Conversion,
+        founding: Founding,
+        etcd: &EtcdSnapshot,
+        node: &Config,
+    ) -> Result<SmallTables, Failure> {
+        let rules = etcd.rules().map_err(|error| {
+            let cause = format!("Remex cannot enable its users: {}", error.detail);
+            self.refuse(cause).remedy("correct the user root in etcd")
+        })?;
+        let tables =
+            SmallTables { leases: etcd.restarted_leases(), rules, compacted: etcd.compacted() };
+        let limits = self.check_state(etcd, node)?;
+        conversion
+            .found(founding, tables.clone(), &limits)
+            .map_err(|error| self.not_converted(&error))?;
+        Ok(tables)
+    }
+}

@@ -1,0 +1,104 @@
+//! Responds to members that finish an [adoption](crate::offline::adoption) after this node.
+
+use remex_engine::LsmEngine;
+use remex_model::{Error, ErrorCode, Import, ImportedChange, KeyRange, Revision, VotingRole};
+use remex_replica::SharedState;
+use remex_state::ReadError;
+
+use crate::disk::file_ops::{read_file, verify_checksum};
+use crate::disk::names::FIRST_STATE;
+use crate::membership::local::LocalNode;
+use crate::peers::protocol::first_state::encode_step;
+use crate::peers::protocol::frame::PAYLOAD_BYTES_MAX;
+use crate::peers::protocol::handshake::Handshake;
+use crate::peers::protocol::response::PeerResponse;
+use crate::unpoisoned::read;
+
+/// A response ends with the revision that exceeds this size.
+const PAGE_BYTES: usize = 2 << 20;
+
+/// Size of the fields of a change apart from its key and its value.
+const CHANGE_BYTES: usize = 48;
+
+/// Number of changes that are read from the change log at once.
+const CHANGES_MAX: usize = 256;
+
+/// Tells a node whether it belongs to the cluster that an adoption has created. Learners need not have taken part.
+pub(super) fn confirm(local: &LocalNode, from: &Handshake) -> Result<PeerResponse, Error> {
+    let membership = local.require_replica()?.cluster.membership();
+    match membership.get(from.node.id).filter(|(member, _)| !member.is_pending()) {
+        Some((it, role))
+            if it.incarnation == from.node.incarnation || role == VotingRole::Learner =>
+        {
+            Ok(PeerResponse::Adopted(it.incarnation))
+        }
+        _ if membership.is_empty() => {
+            Err(Error::new(ErrorCode::NotReady, "this node has no data yet"))
+        }
+        _ => Err(Error::new(ErrorCode::Conflict, format!("{from} is not a member"))),
+    }
+}
+
+/// Sends the state with which the cluster has begun.
+pub(super) async fn send_first_state(
+    local: &LocalNode,
+    from: &Handshake,
+) -> Result<PeerResponse, Error> {
+    confirm(local, from)?;
+    let path = local.directory.path().join(FIRST_STATE);
+    let reading = tokio::task::spawn_blocking(move || read_file(&path));
+    let content = reading.await.map_err(unavailable)?.map_err(unavailable)?;
+    respond(verify_checksum(&content).map_err(unavailable)?.to_vec().into())
+}
+
+/// Sends the first changes after a revision, but none after `through`.
+pub(super) async fn send_changes(
+    local: &LocalNode,
+    from: &Handshake,
+    after: Revision,
+    through: Revision,
+) -> Result<PeerResponse, Error> {
+    confirm(local, from)?;
+    let server = local.require_replica()?.snapshot_server.clone();
+    let state = server.ok_or_else(|| unavailable("this node sends no data"))?.state();
+    let reading = tokio::task::spawn_blocking(move || read_page(&state, after, through));
+    let step = reading.await.map_err(unavailable)?.map_err(unavailable)?;
+    respond(encode_step(step))
+}
+
+fn read_page(
+    state: &SharedState<LsmEngine>,
+    after: Revision,
+    through: Revision,
+) -> Result<Import, ReadError> {
+    let mut step = Import::default();
+    step.revision = after;
+    let mut bytes = 0;
+    while step.revision < through && bytes < PAGE_BYTES {
+        let keys = read(state).changed_keys(&[KeyRange::all()], step.revision, CHANGES_MAX)?;
+        let page = keys.read(|| read(state), false)?;
+        if page.through <= step.revision {
+            break;
+        }
+        for change in page.changes.into_iter().filter(|change| change.revision <= through) {
+            let value_bytes = change.record.as_ref().map_or(0, |record| record.value.bytes.len());
+            bytes += CHANGE_BYTES + change.key.as_bytes().len() + value_bytes;
+            step.changes.push(ImportedChange::new(change.key, change.revision, change.record));
+        }
+        step.revision = page.through.min(through);
+    }
+    Ok(step)
+}
+
+fn respond(data: bytes::Bytes) -> Result<PeerResponse, Error> {
+    // The kind of the response and the length of the data take the rest.
+    if data.len() > PAYLOAD_BYTES_MAX - 16 {
+        return Err(unavailable("the data does not fit into a message"));
+    }
+    Ok(PeerResponse::AdoptedData(data))
+}
+
+/// The sender of the request then fetches a snapshot.
+fn unavailable(cause: impl std::fmt::Display) -> Error {
+    Error::new(ErrorCode::Conflict, cause.to_string())
+}

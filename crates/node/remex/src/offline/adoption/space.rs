@@ -1,0 +1,85 @@
+//! [`DiskNeed`]: the disk space that a node needs to accept writes after an adoption.
+
+use std::io;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use remex_input::lookup;
+use remex_replica::Capacity;
+
+use crate::Config;
+use crate::disk::replica_storage::capacity;
+use crate::replica::recovery::StorageSizes;
+
+/// The need on one disk.
+// Exhaustive: only the program `remex` uses it, through a hidden module.
+#[derive(Clone, Debug)]
+pub struct DiskNeed {
+    /// An existing directory on this disk.
+    pub path: PathBuf,
+    /// The size of the files of the node.
+    pub data_bytes: u64,
+    /// What must stay free in addition, because the node refuses writes on a nearly full disk.
+    pub reserve_bytes: u64,
+    pub free_bytes: u64,
+}
+
+/// The disks of a data directory, which need not exist yet.
+#[derive(Debug)]
+pub(super) struct Disks {
+    log: Disk,
+    engine: Disk,
+    pub(super) sizes: StorageSizes,
+}
+
+#[derive(Debug)]
+struct Disk {
+    path: PathBuf,
+    device: u64,
+    capacity: Capacity,
+}
+
+impl Disks {
+    pub(super) fn measure(config: &Config) -> io::Result<Self> {
+        let log = Disk::of(config.log_dir.as_ref().unwrap_or(&config.data_dir))?;
+        let engine = Disk::of(config.engine_dir.as_ref().unwrap_or(&config.data_dir))?;
+        let sizes = StorageSizes::on_disks(config, log.capacity, engine.capacity);
+        Ok(Self { log, engine, sizes })
+    }
+
+    /// Returns the needs of a node whose engine has this size. The first one is for the disk of the engine.
+    pub(super) fn needs(&self, engine_bytes: u64) -> Vec<DiskNeed> {
+        let log_bytes = self.sizes.segment_bytes;
+        if self.log.device == self.engine.device {
+            return vec![self.engine.need(engine_bytes + log_bytes)];
+        }
+        vec![self.engine.need(engine_bytes), self.log.need(log_bytes)]
+    }
+}
+
+impl Disk {
+    fn of(path: &Path) -> io::Result<Self> {
+        let path = std::path::absolute(path)?;
+        for folder in path.ancestors() {
+            if let Some(found) = lookup::find(folder)? {
+                let capacity = capacity(folder)?;
+                return Ok(Self { path: folder.to_owned(), device: found.dev(), capacity });
+            }
+        }
+        Err(io::ErrorKind::NotFound.into())
+    }
+
+    fn need(&self, data_bytes: u64) -> DiskNeed {
+        DiskNeed {
+            path: self.path.clone(),
+            data_bytes,
+            reserve_bytes: self.capacity.kept_free_bytes(),
+            free_bytes: self.capacity.free_bytes,
+        }
+    }
+}
+
+/// Returns how much may be written to a directory before its disk counts as full. The other store may still run on that disk.
+pub fn available_bytes(path: &Path) -> io::Result<u64> {
+    capacity(path).map(Capacity::available_bytes)
+}

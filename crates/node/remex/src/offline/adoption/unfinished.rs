@@ -1,0 +1,61 @@
+//! [`Unfinished`]: the data directory of a node until the members have agreed.
+
+use std::path::PathBuf;
+
+use remex_model::Incarnation;
+
+use super::{ADOPTED, Origin};
+use crate::disk::data_directory::Directory;
+use crate::disk::file_ops::{if_exists, read_file, remove_file, remove_folder, replace};
+use crate::disk::identity::{Identity, Phase};
+use crate::disk::names::FIRST_STATE;
+use crate::disk::placement;
+use crate::{Config, OpenError};
+
+/// A locked data directory that no node can start in. Only its engine is kept from an earlier attempt.
+#[derive(Debug)]
+pub struct Unfinished {
+    pub(super) directory: Directory,
+    pub(super) identity: Identity,
+}
+
+impl Unfinished {
+    /// Locks the data directory of `config`, and creates it if necessary.
+    pub fn open(config: &Config, origin: &Origin) -> Result<Self, OpenError> {
+        config.check()?;
+        let directory = Directory::open_with(&config.data_dir, &placement::configured(config))?;
+        let mut identity =
+            Identity { id: origin.id, ..Identity::new(config.node_name(), Phase::Fresh)? };
+        if let Some(earlier) = earlier_incarnation(&directory, origin)? {
+            identity.incarnation = earlier;
+        }
+        directory.write_identity(&identity)?;
+        let path = directory.path();
+        remove_folder(&directory.log())
+            // Release 0.4 has converted the data in this folder.
+            .and_then(|()| remove_folder(&path.join("import")))
+            .and_then(|()| remove_file(&path.join(FIRST_STATE)))
+            .and_then(|()| replace(path, ADOPTED, origin.fingerprint.as_bytes()))
+            .map_err(|source| OpenError::DataDir { path: path.to_owned(), source })?;
+        Ok(Self { directory, identity })
+    }
+
+    /// Returns the folder for the [`Conversion`](super::Conversion).
+    pub fn engine(&self) -> PathBuf {
+        self.directory.engine()
+    }
+}
+
+/// Returns the incarnation of an earlier attempt with the same data, which the other members may already count on.
+fn earlier_incarnation(
+    directory: &Directory,
+    origin: &Origin,
+) -> Result<Option<Incarnation>, OpenError> {
+    let path = directory.path().join(ADOPTED);
+    let stored =
+        if_exists(read_file(&path)).map_err(|source| OpenError::DataDir { path, source })?;
+    if stored.as_deref() != Some(origin.fingerprint.as_bytes()) {
+        return Ok(None);
+    }
+    Ok(directory.read_identity()?.map(|identity| identity.incarnation))
+}

@@ -17,17 +17,17 @@ use crate::dialects::as_commands::addresses;
 const LATE_COMMITS: &str = "--backend-batch-interval=1h";
 
 /// Members that run etcd or Remex with the same options.
-struct Members {
-    sandbox: Sandbox,
-    addresses: [[SocketAddr; 2]; 4],
-    processes: [usize; 4],
+pub(super) struct Members {
+    pub(super) sandbox: Sandbox,
+    pub(super) addresses: [[SocketAddr; 2]; 4],
+    pub(super) processes: [usize; 4],
     /// Number of members in `--initial-cluster`.
     listed: usize,
     options: &'static str,
 }
 
 impl Members {
-    fn start(listed: usize, options: &'static str) -> Self {
+    pub(super) fn start(listed: usize, options: &'static str) -> Self {
         let addresses = std::array::from_fn(|_| addresses());
         let mut members =
             Self { sandbox: Sandbox::new(), addresses, processes: [0; 4], listed, options };
@@ -36,7 +36,7 @@ impl Members {
         members
     }
 
-    fn line(&self, at: usize, more: &str) -> String {
+    pub(super) fn line(&self, at: usize, more: &str) -> String {
         let (options, [client, peer]) = (self.options, self.addresses[at]);
         let listed = (0..self.listed).map(|at| format!("n{at}=http://{}", self.addresses[at][1]));
         format!(
@@ -54,19 +54,19 @@ impl Members {
         self.processes[at] = self.sandbox.launch(&label, command);
     }
 
-    fn start_etcd(&mut self, at: usize, more: &str) {
+    pub(super) fn start_etcd(&mut self, at: usize, more: &str) {
         self.launch(at, new_command("etcd"), &format!("{LATE_COMMITS} {more}"));
     }
 
-    fn start_remex(&mut self, at: usize, more: &str) {
+    pub(super) fn start_remex(&mut self, at: usize, more: &str) {
         self.launch(at, self.sandbox.command(&["as", "etcd"]), more);
     }
 
-    fn kill(&mut self, at: usize) {
+    pub(super) fn kill(&mut self, at: usize) {
         self.sandbox.process(self.processes[at]).kill().unwrap();
     }
 
-    fn wait_for_log(&mut self, at: usize, text: &str) {
+    pub(super) fn wait_for_log(&mut self, at: usize, text: &str) {
         wait::until(text, || {
             let log = self.sandbox.stderr(self.processes[at]);
             if log.contains(text) { Ok(()) } else { Err(log) }
@@ -74,7 +74,7 @@ impl Members {
     }
 
     #[track_caller]
-    fn assert_refused(&mut self, at: usize, more: &str, text: &str) {
+    pub(super) fn assert_refused(&mut self, at: usize, more: &str, text: &str) {
         let running = self.processes[at];
         self.start_remex(at, more);
         let refused = std::mem::replace(&mut self.processes[at], running);
@@ -83,7 +83,7 @@ impl Members {
         assert!(status.code() == Some(9) && log.contains(text), "{status}: {log}");
     }
 
-    fn try_etcdctl(&self, at: usize, line: &str) -> Result<String, String> {
+    pub(super) fn try_etcdctl(&self, at: usize, line: &str) -> Result<String, String> {
         let mut command = new_command("etcdctl");
         command.arg(format!("--endpoints={}", self.addresses[at][0]));
         command.arg(format!("--command-timeout={}s", TEST_TIMEOUT.as_secs()));
@@ -92,12 +92,12 @@ impl Members {
     }
 
     /// Runs etcdctl once the member serves the request.
-    fn etcdctl(&self, at: usize, line: &str) -> String {
+    pub(super) fn etcdctl(&self, at: usize, line: &str) -> String {
         wait::until(line, || self.try_etcdctl(at, line))
     }
 
     /// Returns all keys, with the revision and the ids in the header.
-    fn read(&self, at: usize, more: &str) -> Value {
+    pub(super) fn read(&self, at: usize, more: &str) -> Value {
         let text = self.etcdctl(at, &format!("get / --prefix -w json {more}"));
         let mut response: Value = serde_json::from_str(&text).unwrap();
         response["header"]["raft_term"].take();
@@ -113,7 +113,7 @@ impl Members {
         );
     }
 
-    fn path(&self, name: &str) -> PathBuf {
+    pub(super) fn path(&self, name: &str) -> PathBuf {
         self.sandbox.path().join(name)
     }
 }

@@ -17,7 +17,7 @@
 //! `cargo test` runs a few faults, the slow tests run a larger sample, and `cargo xtask crash` can run all. Tests that need
 //! root are ignored by default.
 
-mod disks;
+pub(crate) mod disks;
 mod doctor;
 mod faults;
 mod full;

@@ -3,6 +3,7 @@
 
 #![expect(clippy::unwrap_used, reason = "an unwrap on an error fails the test")]
 
+mod adoption;
 mod auth;
 mod counts;
 mod deleted_keys;

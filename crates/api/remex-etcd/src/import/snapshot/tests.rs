@@ -1,6 +1,9 @@
 use std::io::Write;
 
+use remex_model::{ImportedChange, Revision};
+
 use super::*;
+use crate::export::bolt::{Pages, Tree};
 
 const PAGE_BYTES: usize = 512;
 
@@ -128,4 +131,58 @@ fn damage_never_panics_and_the_hash_detects_it() {
         }
     }
     assert!(refused > 500, "{refused}");
+}
+
+/// Returns a store with these changes. Each has its key, its revision, its version and the size of its value.
+fn with_changes(changes: &[(&'static str, i64, i64, usize)]) -> EtcdSnapshot {
+    let file = tempfile::tempfile().unwrap();
+    let mut pages = Pages::new(&file).unwrap();
+    let mut keys = Tree::<()>::new();
+    let mut created = BTreeMap::new();
+    for &(key, mod_revision, version, value_bytes) in changes {
+        let create_revision = *created.entry(key).or_insert(mod_revision);
+        let value = vec![7; value_bytes].into();
+        let kv =
+            KeyValue { key: key.into(), create_revision, mod_revision, version, value, lease: 0 };
+        let suffix: &[u8] = if version == 0 { b"t" } else { b"" };
+        let row = [&revision(mod_revision), suffix].concat();
+        keys.put(&mut pages, &row, &kv.encode_to_vec(), None).unwrap();
+    }
+    pages.add_bucket("key", keys).unwrap();
+    pages.finish().unwrap();
+    EtcdSnapshot::read(file).unwrap()
+}
+
+#[test]
+fn history_begins_with_the_last_revision_that_cannot_be_repeated() {
+    let oldest = |changes: &[_]| with_changes(changes).oldest().get();
+    assert_eq!(oldest(&[("a", 2, 1, 1), ("a", 3, 2, 1), ("a", 4, 0, 0)]), 1);
+    assert_eq!(oldest(&[("a", 2, 1, 1), ("b", 9, 1, 1)]), 8, "revisions are missing");
+    assert_eq!(
+        oldest(&[("a", 2, 1, 1), ("a", 3, 5, 1), ("a", 4, 6, 1)]),
+        3,
+        "versions are missing"
+    );
+    assert_eq!(
+        oldest(&[("a", 2, 1, 17 << 20), ("a", 3, 2, 17 << 20), ("b", 4, 1, 1)]),
+        3,
+        "too large"
+    );
+}
+
+#[test]
+fn changes_and_earlier_keys_are_found_at_every_depth_of_the_tree() {
+    let changes = Vec::from_iter((2..1000).map(|revision| ("a", revision, revision - 1, 1900)));
+    let snapshot = with_changes(&changes);
+    for after in [1, 2, 231, 232, 233, 234, 500, 998, 999] {
+        let mut found = Vec::new();
+        let mut note = |change: ImportedChange| {
+            found.push(change.revision.get());
+            Ok(())
+        };
+        snapshot.visit_changes(Revision(after), Revision(after + 3), &mut note).unwrap();
+        assert_eq!(found, Vec::from_iter(after + 1..=(after + 3).min(999)));
+        let earlier = snapshot.as_of(Revision(after)).unwrap();
+        assert_eq!(earlier.outline(b"a").map_or(0, |it| it.version), after - 1);
+    }
 }

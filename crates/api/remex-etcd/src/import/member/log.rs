@@ -9,6 +9,7 @@
 //! An entry replaces all entries from its index on. Only the last write may be incomplete, and any other damage is an error.
 #![warn(clippy::indexing_slicing)]
 
+use std::cmp::Reverse;
 use std::ffi::OsStr;
 use std::fs;
 use std::io::{self, Read};
@@ -17,6 +18,7 @@ use std::path::Path;
 use bytes::Bytes;
 use prost::Message;
 
+use super::publication::Publication;
 use super::{in_file, open_file};
 use crate::import::bolt::{damaged, decode};
 
@@ -85,12 +87,10 @@ pub(super) struct Entry {
     pub(super) data: Bytes,
 }
 
-#[derive(Clone, Message)]
-pub(super) struct Roles {
-    #[prost(uint64, repeated, tag = 1)]
-    pub(super) voters: Vec<u64>,
-    #[prost(uint64, repeated, tag = 2)]
-    pub(super) learners: Vec<u64>,
+impl Entry {
+    fn concerns_members(&self) -> bool {
+        self.kind == MEMBERSHIP_CHANGE || Publication::of(&self.data).is_some()
+    }
 }
 
 /// Marks a snapshot of Raft. A new log has one with the index 0.
@@ -100,9 +100,6 @@ pub(super) struct SnapshotMark {
     pub(super) index: u64,
     #[prost(uint64, tag = 2)]
     pub(super) term: u64,
-    /// Missing before etcd 3.5.
-    #[prost(message, optional, tag = 3)]
-    pub(super) roles: Option<Roles>,
 }
 
 /// The parts of a log that the database lacks.
@@ -115,9 +112,11 @@ pub(super) struct Log {
     pub(super) last: (u64, u64),
     /// The index of the last entry that the database has.
     pub(super) applied: u64,
-    /// The entries from `applied` on, and all earlier membership changes.
+    /// The entries from `applied` on, and all earlier ones that concern the members.
     pub(super) entries: Vec<Entry>,
-    pub(super) snapshots: Vec<SnapshotMark>,
+    snapshots: Vec<SnapshotMark>,
+    /// The files have every entry after this index.
+    complete_after: u64,
     checksum: Option<u32>,
     kept_bytes: usize,
 }
@@ -138,24 +137,37 @@ impl Log {
         Ok(log)
     }
 
+    /// Returns the snapshots after which no entry is missing, the newest first.
+    pub(super) fn list_usable_snapshots(&self) -> Vec<SnapshotMark> {
+        let mut marks = self.snapshots.clone();
+        marks.retain(|mark| mark.index >= self.complete_after);
+        marks.sort_by_key(|mark| Reverse(mark.index));
+        marks
+    }
+
     fn read_file(&mut self, path: &Path, is_last: bool) -> io::Result<()> {
-        let mut bytes = Vec::new();
-        if open_file(path)?.take(FILE_BYTES_MAX).read_to_end(&mut bytes)? as u64 == FILE_BYTES_MAX {
-            return Err(damaged("it is too large"));
-        }
+        let bytes = read_bytes(path)?;
         let mut offset = 0;
-        while let Some((record, next)) = read_frame(&bytes, offset)
-            && record.continues(self.checksum.unwrap_or(record.checksum))
-        {
+        while let Some((record, next)) = self.read_next(&bytes, offset) {
             self.add(&record)?;
             (self.checksum, offset) = (Some(record.checksum), next);
         }
         // If a file ends too early, the checksum at the start of the next one does not match.
         let rest = bytes.get(offset..).unwrap_or_default();
-        match is_blank(rest) || is_last && is_incomplete(rest, offset) {
-            true => Ok(()),
-            false => Err(damaged(format!("the record at byte {offset} is damaged"))),
+        if is_blank(rest) || is_last && is_incomplete(rest, offset) {
+            return Ok(());
         }
+        // A running etcd can overtake the reader, which then sees data after a blank record. That record is complete by now.
+        if is_last && self.read_next(&read_bytes(path)?, offset).is_some() {
+            return Ok(());
+        }
+        Err(damaged(format!("the record at byte {offset} is damaged")))
+    }
+
+    /// Returns the record at an offset if it continues this log, and the offset of the next one.
+    fn read_next(&self, file: &[u8], offset: usize) -> Option<(Record, usize)> {
+        let (record, next) = read_frame(file, offset)?;
+        record.continues(self.checksum.unwrap_or(record.checksum)).then_some((record, next))
     }
 
     fn add(&mut self, record: &Record) -> io::Result<()> {
@@ -165,9 +177,13 @@ impl Log {
             CHECKSUM => {}
             ENTRY => {
                 let entry: Entry = decode(&record.data)?;
+                let previous = entry.index.saturating_sub(1);
+                if previous > self.last.1 {
+                    self.complete_after = previous;
+                }
                 self.last = (entry.term, entry.index);
                 self.entries.truncate(self.entries.partition_point(|it| it.index < entry.index));
-                if entry.index >= self.applied || entry.kind == MEMBERSHIP_CHANGE {
+                if entry.index >= self.applied || entry.concerns_members() {
                     self.reserve(record)?;
                     self.entries.push(entry);
                 }
@@ -177,6 +193,7 @@ impl Log {
                 // A snapshot from the leader replaces the whole log.
                 if (mark.term, mark.index) > self.last {
                     self.last = (mark.term, mark.index);
+                    self.complete_after = mark.index;
                     self.entries.clear();
                 }
                 self.reserve(record)?;
@@ -194,6 +211,14 @@ impl Log {
             false => Err(io::Error::other("the database lacks more than 1 GiB of the log")),
         }
     }
+}
+
+fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    if open_file(path)?.take(FILE_BYTES_MAX).read_to_end(&mut bytes)? as u64 == FILE_BYTES_MAX {
+        return Err(damaged("it is too large"));
+    }
+    Ok(bytes)
 }
 
 /// Returns the length of the record at the start of these bytes. The header has no checksum, so the fields of the record must

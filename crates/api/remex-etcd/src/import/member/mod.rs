@@ -7,7 +7,9 @@
 
 mod access;
 mod cluster;
+mod description;
 mod log;
+mod publication;
 mod replay;
 mod running;
 

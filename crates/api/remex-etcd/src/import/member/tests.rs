@@ -1,12 +1,7 @@
 use prost::Message;
-use serde_json::json;
 
 use super::access::Sender;
-use super::cluster::{ADD_LEARNER, ADD_VOTER, Change, REMOVE, find_members};
-use super::log::{
-    CHECKSUM, ENTRY, Entry, MEMBERSHIP_CHANGE, METADATA, Owner, Record, Roles, SNAPSHOT,
-    SnapshotMark,
-};
+use super::log::{CHECKSUM, ENTRY, Entry, METADATA, Owner, Record, SNAPSHOT, SnapshotMark};
 use super::replay::{Action, Request};
 use super::*;
 use crate::import::accounts::{Role, User};
@@ -17,9 +12,9 @@ use crate::proto::{
 };
 
 /// The kind and the data of a record.
-type Content = (i64, Vec<u8>);
+pub(super) type Content = (i64, Vec<u8>);
 
-fn encode(records: &[Content]) -> Vec<u8> {
+pub(super) fn encode(records: &[Content]) -> Vec<u8> {
     let owner = Owner { member: 1, cluster: 2 }.encode_to_vec();
     let (mut file, mut checksum) = (Vec::new(), 0);
     for (kind, data) in [(CHECKSUM, Vec::new()), (METADATA, owner)].iter().chain(records) {
@@ -34,7 +29,7 @@ fn encode(records: &[Content]) -> Vec<u8> {
 }
 
 /// Reads the log of a database that has applied the entry 10.
-fn read_log(files: &[&[u8]]) -> io::Result<Log> {
+pub(super) fn read_log(files: &[&[u8]]) -> io::Result<Log> {
     let folder = tempfile::tempdir()?;
     for (number, file) in files.iter().enumerate() {
         fs::write(folder.path().join(format!("{number}.wal")), file)?;
@@ -53,9 +48,8 @@ fn put(key: &'static str, value: &str) -> Option<Action> {
     Some(Action::Put(PutRequest { key: key.into(), value, ..PutRequest::default() }))
 }
 
-fn mark(term: u64, index: u64, voters: Vec<u64>) -> Content {
-    let roles = Some(Roles { voters, learners: Vec::new() });
-    (SNAPSHOT, SnapshotMark { index, term, roles }.encode_to_vec())
+pub(super) fn mark(term: u64, index: u64) -> Content {
+    (SNAPSHOT, SnapshotMark { index, term }.encode_to_vec())
 }
 
 /// The revision is 9. The key `a` has the revision 5 and the lease 7, and `c` has the revision 2.
@@ -115,7 +109,7 @@ fn damage_never_shortens_a_log_silently() {
 fn missing_and_unknown_entries_are_errors() {
     for (record, expected) in [
         (entry(1, 12, put("x", "")), "has the entry 11"),
-        (mark(2, 50, vec![1]), "has the entry 11"),
+        (mark(2, 50), "has the entry 11"),
         (entry(1, 11, None), "only etcd can apply it"),
     ] {
         let error = replay(&mut state(), &[record]).unwrap_err().to_string();
@@ -163,27 +157,4 @@ fn refused_requests_change_nothing() {
     ];
     let records: Vec<_> = (11..).zip(actions).map(|(index, it)| entry(1, index, it)).collect();
     assert_eq!(replay(state, &records).unwrap(), "a5 d12 e11 ");
-}
-
-#[test]
-fn members_are_those_of_raft_and_not_those_of_the_bucket() {
-    let member = |port: u64| json!({"peerURLs": [format!("http://a:{port}")], "isLearner": true});
-    let change = |index, kind, id, member: Value| {
-        let data = Change { kind, id, member: member.to_string().into() }.encode_to_vec().into();
-        (ENTRY, Entry { kind: MEMBERSHIP_CHANGE, term: 1, index, data }.encode_to_vec())
-    };
-    let records = [
-        change(7, ADD_VOTER, 1, member(1)),
-        mark(1, 7, vec![1, 2]),
-        change(8, ADD_LEARNER, 3, member(3)),
-        change(9, ADD_VOTER, 3, json!({"isPromote": true})),
-        change(10, ADD_LEARNER, 4, member(4)),
-        change(11, ADD_VOTER, 5, member(1)),
-        change(12, ADD_LEARNER, 6, member(6)),
-        change(13, REMOVE, 2, Value::Null),
-    ];
-    let bucket = [2, 3, 9].map(|id| (id, member(id))).into();
-    let found = find_members(&read_log(&[&encode(&records)]).unwrap(), bucket, Path::new(""));
-    let found: Vec<_> = found.unwrap().into_iter().map(|(it, role)| (it.id.get(), role)).collect();
-    assert_eq!(found, [(1, MemberRole::Voter), (3, MemberRole::Voter), (6, MemberRole::Learner)]);
 }

@@ -1,0 +1,205 @@
+//! Finds the members of etcd at the end of a log, as etcd 3.4 and 3.5 do at a restart: from the newest valid file `*.snap`,
+//! and the later entries.
+//!
+//! The bucket `members` of the database is not reliable. etcd 3.5.1 to 3.5.19 never update one of its rows, and other
+//! releases leave removed members in it. So it only fills in what the other files cannot show.
+//!
+//! The roles are those of Raft, although `etcdctl member list` can show others: some releases list a learner as a voter
+//! after `member update`, and etcd 3.6 takes an outdated role from the bucket.
+
+mod snap_file;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, ErrorKind};
+use std::path::Path;
+
+use prost::Message;
+use remex_model::{Member, MemberRole};
+use serde_json::Value;
+
+use self::snap_file::SnapFile;
+use super::description::Description;
+use super::in_file;
+use super::log::{Entry, Log, MEMBERSHIP_CHANGE};
+use super::publication::Publication;
+use crate::import::bolt::{damaged, decode};
+
+const ADD_VOTER: i32 = 0;
+const REMOVE: i32 = 1;
+const UPDATE: i32 = 2;
+const ADD_LEARNER: i32 = 3;
+
+#[derive(Clone, Message)]
+struct Change {
+    #[prost(int32, tag = 2)]
+    kind: i32,
+    #[prost(uint64, tag = 3)]
+    id: u64,
+    /// The member in JSON, as in the bucket `members`.
+    #[prost(bytes = "vec", tag = 4)]
+    member: Vec<u8>,
+}
+
+/// Returns the members. `bucket` has the rows of `members`, and `folder` has the files `*.snap`.
+pub(super) fn find_members(
+    log: &Log,
+    bucket: BTreeMap<u64, Value>,
+    folder: &Path,
+) -> io::Result<Vec<(Member, MemberRole)>> {
+    let SnapFile { index, roles, described, removed } = read_newest_snapshot(log, folder)?;
+    let voters = roles.voters.into_iter().map(|id| (id, MemberRole::Voter));
+    let learners = roles.learners.into_iter().map(|id| (id, MemberRole::Learner));
+    let started = log.entries.iter().filter_map(|entry| Publication::of(&entry.data));
+    let admitted = started.map(|it| it.id).chain(bucket.keys().copied()).collect();
+    let mut cluster =
+        Cluster { roles: voters.chain(learners).collect(), described, removed, admitted };
+    for entry in &log.entries {
+        match entry.index > index {
+            true => cluster.apply(entry)?,
+            false => cluster.recall_name(entry)?,
+        }
+    }
+    for (id, row) in bucket {
+        cluster.complete(id, Description::of(&row));
+    }
+    cluster.list()
+}
+
+/// Like etcd, ignores files that the log does not mention, and uses an earlier snapshot in place of a damaged one.
+fn read_newest_snapshot(log: &Log, folder: &Path) -> io::Result<SnapFile> {
+    let mut first_failure = None;
+    for mark in log.list_usable_snapshots() {
+        if mark.index == 0 {
+            return Ok(SnapFile::default());
+        }
+        let path = folder.join(format!("{:016x}-{:016x}.snap", mark.term, mark.index));
+        let failure = match SnapFile::read(&path) {
+            Ok(file) if file.index == mark.index => return Ok(file),
+            Ok(_) => damaged("it has another snapshot than its name says"),
+            Err(error) => error,
+        };
+        let failure = in_file(&path)(failure);
+        if !matches!(failure.kind(), ErrorKind::NotFound | ErrorKind::InvalidData) {
+            return Err(failure);
+        }
+        first_failure.get_or_insert(failure);
+    }
+    Err(first_failure.unwrap_or_else(|| damaged("the log lacks entries after its last snapshot")))
+}
+
+/// The members after some entry of the log.
+#[derive(Debug)]
+struct Cluster {
+    roles: BTreeMap<u64, MemberRole>,
+    /// Can also have other ids, because etcd 3.6 may write the members of a later entry into a snapshot.
+    described: BTreeMap<u64, Description>,
+    removed: BTreeSet<u64>,
+    /// The ids that were members at some time: they have a row in the bucket, or have started.
+    admitted: BTreeSet<u64>,
+}
+
+impl Cluster {
+    /// etcd checks a change only when it applies the entry, so the log also has the changes that it has refused.
+    fn apply(&mut self, entry: &Entry) -> io::Result<()> {
+        if entry.kind != MEMBERSHIP_CHANGE {
+            self.publish(entry);
+            return Ok(());
+        }
+        let Change { kind, id, member } = decode(&entry.data)?;
+        let member: Value = serde_json::from_slice(&member).unwrap_or_default();
+        match kind {
+            ADD_VOTER if member["isPromote"] == true => self.promote(id),
+            ADD_VOTER => self.add(id, MemberRole::Voter, Description::of(&member)),
+            ADD_LEARNER => self.add(id, MemberRole::Learner, Description::of(&member)),
+            UPDATE => self.update(id, Description::of(&member).peer_urls),
+            REMOVE => self.remove(id),
+            _ => return Err(damaged(format!("a change of members has the unknown kind {kind}"))),
+        }
+        Ok(())
+    }
+
+    fn publish(&mut self, entry: &Entry) {
+        if let Some(Publication { id, published }) = Publication::of(&entry.data)
+            && let Some(description) = self.described.get_mut(&id)
+        {
+            description.published = published;
+        }
+    }
+
+    fn add(&mut self, id: u64, role: MemberRole, description: Description) {
+        // The id depends only on the URLs and the second, so a quick script can get the same one twice.
+        let is_id_used = self.roles.contains_key(&id) || self.removed.contains(&id);
+        // The limit is one learner, unless an option of etcd 3.6 raises it. The files do not have that option.
+        let exceeds_limit = role == MemberRole::Learner
+            && self.roles.values().any(|role| *role == MemberRole::Learner)
+            && !self.admitted.contains(&id);
+        if is_id_used || exceeds_limit || self.has_other_member(id, &description.peer_urls) {
+            return;
+        }
+        self.roles.insert(id, role);
+        self.described.insert(id, description);
+    }
+
+    fn promote(&mut self, id: u64) {
+        if let Some(role) = self.roles.get_mut(&id) {
+            *role = MemberRole::Voter;
+        }
+    }
+
+    fn update(&mut self, id: u64, peer_urls: Vec<String>) {
+        if !self.has_other_member(id, &peer_urls)
+            && let Some(description) = self.described.get_mut(&id)
+        {
+            description.peer_urls = peer_urls;
+        }
+    }
+
+    fn remove(&mut self, id: u64) {
+        if self.roles.remove(&id).is_some() {
+            self.removed.insert(id);
+        }
+    }
+
+    /// Returns whether a member with another id has one of these peer URLs.
+    fn has_other_member(&self, id: u64, peer_urls: &[String]) -> bool {
+        let others = self.roles.keys().filter(|other| **other != id);
+        let mut used = others.filter_map(|it| self.described.get(it)).flat_map(|it| &it.peer_urls);
+        used.any(|url| peer_urls.contains(url))
+    }
+
+    /// Reads an entry that the snapshot covers. The snapshot of a restore has no names, but its log has them.
+    fn recall_name(&mut self, entry: &Entry) -> io::Result<()> {
+        if entry.kind != MEMBERSHIP_CHANGE {
+            return Ok(());
+        }
+        let Change { kind, id, member } = decode(&entry.data)?;
+        if kind == ADD_VOTER {
+            let member = serde_json::from_slice(&member).unwrap_or_default();
+            self.complete(id, Description::of(&member));
+        }
+        Ok(())
+    }
+
+    /// Takes the name from an earlier description if the member has not published one.
+    fn complete(&mut self, id: u64, earlier: Description) {
+        if let Some(description) = self.described.get_mut(&id)
+            && description.published.name.is_empty()
+        {
+            description.published.name = earlier.published.name;
+        }
+    }
+
+    fn list(&self) -> io::Result<Vec<(Member, MemberRole)>> {
+        let mut members = Vec::new();
+        for (&id, &role) in &self.roles {
+            let Some(member) = self.described.get(&id).and_then(|it| it.convert(id)) else {
+                return Err(damaged(format!("the member {id:x} has no usable peer URL")));
+            };
+            members.push((member, role));
+        }
+        Ok(members)
+    }
+}
+
+#[cfg(test)]
+mod tests;

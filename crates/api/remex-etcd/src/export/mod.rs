@@ -28,7 +28,6 @@ use self::bolt::{Pages, Tree};
 use self::keys::{Keys, revision_key};
 use self::rest::Rest;
 use self::sorter::Sorter;
-use crate::api::CLUSTER_VERSION;
 use crate::convert;
 use crate::import::bolt::Database;
 use crate::import::snapshot::StoredLease;
@@ -204,6 +203,7 @@ impl Work<'_> {
     }
 }
 
+/// Has the fields of etcd 3.5, which 3.6 upgrades. With the `storageVersion` of 3.6, etcd 3.4.31 and later would panic.
 fn meta(outline: &Outline) -> Vec<(&'static str, Vec<u8>)> {
     let (index, term) = outline.entry;
     let voters: Vec<u64> = outline.voters.iter().map(|id| id.get()).collect();
@@ -212,7 +212,6 @@ fn meta(outline: &Outline) -> Vec<(&'static str, Vec<u8>)> {
         ("consistent_index", index.get().to_be_bytes().to_vec()),
         ("term", term.get().to_be_bytes().to_vec()),
         ("confState", members.to_string().into()),
-        ("storageVersion", CLUSTER_VERSION.into()),
     ];
     if let revision @ 2.. = outline.revision.get() {
         let names = ["scheduledCompactRev", "finishedCompactRev"];

@@ -152,6 +152,9 @@ async fn snapshot_is_a_database_of_etcd_that_remex_verifies() {
         remex::offline::verify(saved.path()).ok().map(|summary| summary.header.revision.get())
     };
     assert_eq!(verify(&file), Some(51));
+    let has_key = |name: &[u8]| file.windows(name.len()).any(|part| part == name);
+    assert!(!has_key(b"storageVersion"), "etcd 3.4.31 and later panic on that of 3.6");
+    assert!(has_key(b"confState"), "without a version, etcd 3.6 needs the fields of 3.5");
     assert!(file.len() < 550_000, "long values are stored once, but the file has {}", file.len());
     assert_eq!(EtcdSnapshot::read(saved.reopen().unwrap()).unwrap().keys(), 45);
     assert_eq!(verify(&file[..file.len() - 1]), None);

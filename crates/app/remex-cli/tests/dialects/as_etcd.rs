@@ -100,6 +100,17 @@ fn program_called_etcd_has_its_version_and_help() {
 }
 
 #[test]
+fn proxy_commands_are_refused_by_name() {
+    let sandbox = Sandbox::new();
+    for line in ["gateway start --listen-addr=127.0.0.1:0", "grpc-proxy start --help", "gateway"] {
+        let words = Vec::from_iter(["as", "etcd"].into_iter().chain(line.split(' ')));
+        let refused = sandbox.run(&words);
+        let expected = format!("does not support the command `etcd {}`", words[2]);
+        assert!(refused.code == Some(2) && refused.stderr.contains(&expected), "{refused:?}");
+    }
+}
+
+#[test]
 fn data_directory_of_etcd_is_refused_and_unchanged() {
     let sandbox = Sandbox::new();
     let directory = sandbox.path().join("old");

@@ -67,6 +67,7 @@ const OPTION_NAMES: OptionNames = OptionNames::new(&[
 ]);
 
 pub(super) fn run(words: Vec<String>, globals: &Globals) -> Result<(), Failure> {
+    refuse_proxy_command(&words)?;
     let has_option = |name: &str| table::find(name).is_some();
     if super::asks_for_help(&words) {
         return output::write(
@@ -111,6 +112,16 @@ pub(super) fn run(words: Vec<String>, globals: &Globals) -> Result<(), Failure> 
             None => failure,
         }
     })
+}
+
+/// As in etcd, only the first word can be a command.
+fn refuse_proxy_command(words: &[String]) -> Result<(), Failure> {
+    let Some(command @ ("gateway" | "grpc-proxy")) = words.first().map(String::as_str) else {
+        return Ok(());
+    };
+    Err(Failure::usage(format!("Remex does not support the command `etcd {command}`")).hint(
+        "give the clients the URLs of the members, or run this command with the program of etcd",
+    ))
 }
 
 /// Returns the four lines that programs expect.

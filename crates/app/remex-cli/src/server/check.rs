@@ -10,7 +10,7 @@ use rustix::io::Errno;
 use rustix::process::{Pid, test_kill_process};
 
 use super::adopt::{Adoption, Rehearsal};
-use super::etcd::{EtcdSettings, member, sockets};
+use super::etcd::{EtcdSettings, force, member, sockets};
 use super::settings::{Layers, Server, with_placeholders};
 use super::writable::check_writable;
 use super::{bind, foreign_files, not_opened, secure};
@@ -130,6 +130,9 @@ fn describe_data(
             vec![format!("{directory} has no data of etcd or Remex, so the node starts empty")]
         }
     };
+    if etcd.forces_new_cluster {
+        findings.data.push(force::EFFECT.to_owned());
+    }
     let renaming =
         before.map(|before| format!("the start renames {before} to {}", node.node_name()));
     findings.data.extend(renaming);

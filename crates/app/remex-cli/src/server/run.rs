@@ -20,7 +20,7 @@ use super::adopt::Adoption;
 use super::announce::{Addresses, announce, client_url};
 use super::bind::bind;
 use super::etcd::sockets::Sockets;
-use super::etcd::{EtcdSettings, member};
+use super::etcd::{EtcdSettings, force, member};
 use super::exit_codes::{failed, not_opened};
 use super::logs::{LogFormat, Logs};
 use super::notify::Notifier;
@@ -243,6 +243,9 @@ async fn open(
     let mut security = server.security.options.clone();
     if let Some(etcd) = &server.etcd {
         etcd.configure(&mut config, &mut security)?;
+        if etcd.forces_new_cluster {
+            force::remove_other_members(&config).await?;
+        }
         member::update(etcd, &mut config)?;
     }
     if config.single_port {

@@ -24,6 +24,7 @@ mod as_tailfeather;
 mod bodies;
 mod browser;
 mod dialect_node;
+mod force_new_cluster;
 mod hraftd;
 mod huffleraft;
 mod raft;

@@ -8,6 +8,7 @@
 pub mod adoption;
 mod backup;
 mod contact;
+mod force;
 mod foreign;
 mod member;
 mod reader;
@@ -32,6 +33,8 @@ use sha2::{Digest, Sha256};
 
 pub use self::backup::{Coverage, TestedRestore, restore_at, test_restore};
 pub use self::contact::{RespondingMember, contact_members};
+#[doc(hidden)]
+pub use self::force::remove_other_members;
 pub use self::foreign::foreign_files;
 #[doc(hidden)]
 pub use self::member::{last_membership, rename};

@@ -68,7 +68,7 @@ pub fn recover(data_dir: &Path) -> Result<NewCluster, OpenError> {
     Ok(founded)
 }
 
-fn not_recovered(data_dir: &Path, error: &dyn std::fmt::Display) -> OpenError {
+pub(super) fn not_recovered(data_dir: &Path, error: &dyn std::fmt::Display) -> OpenError {
     OpenError::Recovery(format!(
         "cannot recover {}: {error}. No data was lost; run the command again",
         data_dir.display()
@@ -81,21 +81,11 @@ fn export(directory: &Directory, identity: &Path, snapshot: &Path) -> Result<(),
     let Some(identity) = read_identity(identity)? else {
         return Err(failed(&"the identity file is missing"));
     };
-    // The temporary copy of the storage engine is on the same disk as the engine itself. That disk needs
-    // space for a second engine anyway, to install the snapshot.
-    let workspace = Workspace::create(directory.engine_parent().join("engine.new"))
-        .map_err(|error| failed(&error))?;
+    let workspace = create_workspace(directory)?;
     // Another leader may have replaced unconfirmed entries, and used their revisions for other writes.
-    let Replayed { survivor, mut state, engine } =
-        replay(directory, identity, &workspace, skip_used_revisions)?;
-    state.flush().map_err(|error| failed(&error))?;
-    drop(state);
+    let replayed = replay(directory, identity, &workspace, skip_used_revisions)?;
     let part = snapshot.with_extension("part");
-    let never = AtomicBool::new(false);
-    export_to(&part, &engine, survivor.cluster, None, u64::MAX, &never)
-        .map_err(|error| failed(&error))?;
-    drop(engine);
-    verify(&part).map_err(|error| failed(&error))?;
+    write_snapshot(directory, replayed, &part)?;
     // The snapshot gets its final name last. If a recovery is interrupted, the next one continues with the
     // snapshot under this name.
     File::open(&part)
@@ -103,4 +93,28 @@ fn export(directory: &Directory, identity: &Path, snapshot: &Path) -> Result<(),
         .and_then(|()| fs::rename(&part, snapshot))
         .and_then(|()| File::open(directory.path())?.sync_all())
         .map_err(|error| failed(&error))
+}
+
+/// The temporary copy of the storage engine is on the same disk as the engine itself. That disk needs space for a second
+/// engine anyway, to install the snapshot.
+pub(super) fn create_workspace(directory: &Directory) -> Result<Workspace, OpenError> {
+    Workspace::create(directory.engine_parent().join("engine.new"))
+        .map_err(|error| not_recovered(directory.path(), &error))
+}
+
+/// Writes a replayed state to a snapshot, and verifies the file.
+pub(super) fn write_snapshot(
+    directory: &Directory,
+    replayed: Replayed,
+    path: &Path,
+) -> Result<(), OpenError> {
+    let failed = |error: &dyn std::fmt::Display| not_recovered(directory.path(), error);
+    let Replayed { survivor, mut state, engine, .. } = replayed;
+    state.flush().map_err(|error| failed(&error))?;
+    drop(state);
+    let never = AtomicBool::new(false);
+    export_to(path, &engine, survivor.cluster, None, u64::MAX, &never)
+        .map_err(|error| failed(&error))?;
+    drop(engine);
+    verify(path).map(drop).map_err(|error| failed(&error))
 }

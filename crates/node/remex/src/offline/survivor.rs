@@ -93,6 +93,8 @@ fn not_a_node(data_dir: &Path) -> OpenError {
 /// The description of a stopped node ([`Survivor`]), and its state after all entries of its log.
 pub(super) struct Replayed {
     pub(super) survivor: Survivor,
+    /// The membership after the last entry that the node knew to be committed.
+    pub(super) committed_membership: Arc<Membership>,
     pub(super) state: State<LsmEngine>,
     /// The engine in the temporary directory. The newest changes are only in the memory of `state`.
     pub(super) engine: Arc<LsmEngine>,
@@ -117,13 +119,14 @@ pub(super) fn replay(
     let opened = open_state(directory, workspace, cluster, has_log, founded)?;
     let Opened { engine, mut state, installed } = opened;
     let applied = state.applied();
+    let mut committed_membership = state.membership();
     let log = has_log.then(|| open_log(directory, cluster, id)).transpose();
     let (hard_state, damage) = match log {
         Ok(None) => (remex_log::HardState::default(), None),
         Ok(Some(log)) => {
             let damage = match LogFit::of(&log, &state, installed) {
                 Ok(LogFit::Continues) => {
-                    apply_log(&mut state, &log, id, before_unconfirmed)
+                    committed_membership = apply_log(&mut state, &log, id, before_unconfirmed)
                         .map_err(|error| unreadable(directory, &error))?;
                     None
                 }
@@ -151,7 +154,7 @@ pub(super) fn replay(
         revision: state.revision(),
         damage,
     };
-    Ok(Replayed { survivor, state, engine })
+    Ok(Replayed { survivor, committed_membership, state, engine })
 }
 
 /// The state of a stopped node, before its log is applied.
@@ -221,18 +224,20 @@ fn open_log(
     log.map_err(|error| lost(&error))?.ok_or_else(|| lost(&"it is empty"))
 }
 
-/// Applies all entries of the log that the state does not contain yet.
+/// Applies all entries of the log that the state does not contain yet. Returns the last committed membership.
 fn apply_log(
     state: &mut State<LsmEngine>,
     log: &ReadOnlyLog<FileDisk>,
     node: NodeId,
     before_unconfirmed: impl FnOnce(&mut State<LsmEngine>) -> Result<(), SnapshotError>,
-) -> Result<(), Box<dyn std::error::Error>> {
+) -> Result<Arc<Membership>, Box<dyn std::error::Error>> {
     apply_through(state, log, log.hard_state().commit.min(log.last_index()))?;
-    if state.applied().get() < log.last_index() && !is_on_quorum(log, &state.membership(), node) {
+    let committed = state.membership();
+    if state.applied().get() < log.last_index() && !is_on_quorum(log, &committed, node) {
         before_unconfirmed(state)?;
     }
-    apply_through(state, log, log.last_index())
+    apply_through(state, log, log.last_index())?;
+    Ok(committed)
 }
 
 /// Returns whether a quorum has the whole log of a node, so that no leader can have replaced an entry. The stored commit

@@ -11,8 +11,8 @@ use bytes::Bytes;
 use remex_consensus::EntryKind;
 use remex_log::{HardState, LogEntry, Position};
 use remex_model::{
-    BatchBuilder, BatchTime, ClusterVersion, Command, Key, List, Member, Proposal, ProposalId,
-    Value,
+    BatchBuilder, BatchTime, ClusterVersion, Command, Key, List, Member, MemberChange,
+    MembershipChange, Proposal, ProposalId, Value,
 };
 
 use super::*;
@@ -144,6 +144,25 @@ impl TestDirectory {
         let survivor = inspect(&self.data()).map(|survivor| survivor.expect("not in recovery"));
         assert!(before == self.files(), "the directory was changed");
         survivor
+    }
+
+    fn force(&self) -> Result<Vec<Member>, OpenError> {
+        remove_other_members(&Config::new(self.data()))
+    }
+
+    /// Appends changes of the membership that are not committed.
+    fn append_changes(&self, entries: &[&[MemberChange]]) {
+        let options = recovery::log_options(CLUSTER, NodeId(1), 1 << 20, 7);
+        let disk = FileDisk::open(self.data().join("log")).unwrap();
+        let (mut log, _) = Log::open(disk, options).unwrap();
+        for changes in entries {
+            let index = log.last_index() + 1;
+            let id = ProposalId { session: 1, sequence: index };
+            let data = MembershipChange { id, changes: changes.to_vec() }.encode().into();
+            let kind = EntryKind::Membership.to_byte();
+            log.append(None, &[LogEntry { index, term: 9, kind, data }]).unwrap();
+        }
+        log.sync().unwrap();
     }
 
     /// Returns the last index and term after a normal start in this directory.
@@ -287,6 +306,7 @@ fn survivor_without_log_reports_damage_and_keeps_engine() {
         let survivor = dir.inspect().unwrap();
         assert_eq!((survivor.last, survivor.last_term), (Index(3), Term(2)));
         assert!(survivor.damage.unwrap().contains("log"));
+        assert!(dir.force().unwrap_err().to_string().contains("remex cluster recover"));
         assert_eq!(recover(&dir.data()).unwrap().index, Index(3));
     };
     damaged(&|log| fs::remove_dir_all(log).unwrap());
@@ -366,4 +386,57 @@ fn failed_restore_leaves_directory_empty() {
         );
     }
     assert!(!fresh.exists() && mounted.join("lost+found").exists());
+}
+
+#[test]
+fn forced_node_keeps_its_whole_log_or_its_newer_snapshot() {
+    for snapshot in [None, Some(&[1, 2, 2, 2][..])] {
+        let dir =
+            TestDirectory::new(Content { engine: Some(&[1]), log: (&[1, 1, 1], 0), snapshot });
+        let revision = dir.inspect().unwrap().revision;
+        assert_eq!(dir.force().unwrap(), [member(2), member(3)]);
+        dir.start_node();
+        let alone = dir.inspect().unwrap();
+        assert_eq!((alone.cluster, alone.node, alone.revision), (CLUSTER, NodeId(1), revision));
+        assert!(alone.membership.len() == 1 && alone.membership.was_removed(NodeId(2)));
+    }
+}
+
+#[test]
+fn forced_node_is_the_only_voter_whatever_change_was_in_progress() {
+    use MemberChange::{Add, Demote, Promote, Remove};
+    let content = Content { engine: Some(&[1]), log: (&[1], 0), snapshot: None };
+    for entries in [
+        &[&[Add(member(4))][..], &[Promote(NodeId(4))]][..],
+        &[&[Remove(NodeId(2))]],
+        &[&[Remove(NodeId(2)), Remove(NodeId(3))], &[]],
+        &[&[Demote(NodeId(1))]],
+        &[&[Demote(NodeId(1))], &[]],
+    ] {
+        let dir = TestDirectory::new(content);
+        dir.append_changes(entries);
+        dir.force().unwrap();
+        let forced = dir.inspect().unwrap();
+        assert_eq!(Vec::from_iter(forced.membership.voters()), [NodeId(1)], "{entries:?}");
+        assert_eq!((forced.membership.len(), forced.commit), (1, forced.last), "{entries:?}");
+        // A crash before the installation, or a restart with the option, changes nothing more.
+        assert_eq!(dir.force().unwrap(), []);
+        assert_eq!(dir.inspect().unwrap(), forced);
+    }
+    let dir = TestDirectory::new(content);
+    dir.append_changes(&[&[Remove(NodeId(1))]]);
+    assert!(dir.force().unwrap_err().to_string().contains("its own removal"));
+}
+
+#[test]
+fn node_that_has_not_fetched_its_first_snapshot_cannot_be_forced() {
+    let folder = tempfile::tempdir().unwrap();
+    let phase = Phase::Member { cluster: CLUSTER, initial_members: Vec::new() };
+    for has_log in [false, true] {
+        let identity =
+            Identity { has_log, ..Identity::new("n".to_owned(), phase.clone()).unwrap() };
+        Directory::open(folder.path()).unwrap().write_identity(&identity).unwrap();
+        let error = remove_other_members(&Config::new(folder.path())).unwrap_err().to_string();
+        assert!(error.contains("does not have the data"), "{error}");
+    }
 }

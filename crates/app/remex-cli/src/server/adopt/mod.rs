@@ -33,6 +33,7 @@ use remex_input::lookup::{self, Inaccessible, Need};
 
 pub(crate) use self::rehearse::Rehearsal;
 use super::conversion::failed;
+use super::etcd::force;
 use super::settings::Server;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::shell;
@@ -56,6 +57,8 @@ pub(crate) struct Adoption {
     wal_dir: PathBuf,
     /// Whether an earlier start has created the data directory of the node.
     pub(super) is_complete: bool,
+    /// Whether the node continues without the other members of etcd.
+    pub(crate) is_forced: bool,
 }
 
 /// The content of etcd's files.
@@ -76,7 +79,8 @@ impl Adoption {
         let wal_dir = wal_dir.map_or_else(|| data_dir.join(LOG), Path::to_owned);
         let contents = Contents::of(data_dir)?;
         let is_complete = contents == Contents::Adopted;
-        let adoption = Self { data_dir: data_dir.to_owned(), wal_dir, is_complete };
+        let adoption =
+            Self { data_dir: data_dir.to_owned(), wal_dir, is_complete, is_forced: false };
         if contents == Contents::Nothing && !adoption.list_log_files()?.is_empty() {
             let cause = format!(
                 "its log is in {}, but its database is missing",
@@ -222,7 +226,11 @@ impl Adoption {
             last.0, last.1
         );
         let offer = Offer { last, applied, term };
-        Ok(Found { origin: Origin { cluster, id, members, offer, fingerprint }, state })
+        let mut origin = Origin { cluster, id, members, offer, fingerprint };
+        if self.is_forced && !self.is_complete {
+            force::keep_only_own(&mut origin);
+        }
+        Ok(Found { origin, state })
     }
 
     fn quote(&self, name: &str) -> String {

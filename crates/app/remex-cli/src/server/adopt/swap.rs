@@ -89,7 +89,8 @@ async fn wait(adopter: &Adopter) -> Result<Outcome, Failure> {
             Decision::Missing(members) => {
                 let reason = format!(
                     "waiting until all voters run Remex with --adopt: {}; if one cannot start, \
-                     start etcd again, and remove that member first",
+                     start etcd again, and remove that member first; without a quorum, add \
+                     --force-new-cluster on one member",
                     members.join(", ")
                 );
                 (reason, PAUSE)

@@ -1,6 +1,7 @@
 //! What a node with the command line of etcd has in addition to the settings of `remex serve`: several addresses, and separate
 //! certificates for clients and for other nodes.
 
+pub(super) mod force;
 pub(super) mod member;
 pub(super) mod sockets;
 mod unix_socket;
@@ -32,6 +33,8 @@ pub(crate) struct EtcdSettings {
     pub(crate) is_adopted: bool,
     /// Whether an adoption continues without the accounts that it cannot keep.
     pub(crate) accepts_account_loss: bool,
+    /// Whether the start removes all other members.
+    pub(crate) forces_new_cluster: bool,
     /// Replaces the setting `name`, which allows fewer characters. `None` keeps the stored name.
     pub(crate) name: Option<String>,
     /// The URL of a Unix socket, which the setting `advertise` does not allow.

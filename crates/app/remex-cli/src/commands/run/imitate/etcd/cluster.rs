@@ -55,6 +55,10 @@ pub(super) fn plan(
     if own.port != 0 {
         plan.set("peer-advertise", own.reachable().authority());
     }
+    // Otherwise, the node would stop for another cluster at these addresses, or wait for them after a restore.
+    if is_member && given.is_on("force-new-cluster") {
+        return Ok(());
+    }
     let is_first = |position: usize, member: &str| {
         member.is_empty() || members[..position].iter().all(|(other, _)| *other != member)
     };

@@ -64,7 +64,11 @@ fn find_adoption(given: &Given, name: &str) -> Result<Option<Adoption>, Failure>
     let expand = |path: &str| expand_home(Path::new(path)).map_err(Failure::usage);
     let data_dir = expand(&data_dir(given, name))?;
     let wal_dir = given.get("wal-dir").map(expand).transpose()?;
-    Adoption::find(&data_dir, wal_dir.as_deref(), given.is_on("adopt"))
+    let mut adoption = Adoption::find(&data_dir, wal_dir.as_deref(), given.is_on("adopt"))?;
+    if let Some(adoption) = &mut adoption {
+        adoption.is_forced = given.is_on("force-new-cluster");
+    }
+    Ok(adoption)
 }
 
 fn of(given: &Given, name: &str, is_adopted: bool) -> Result<(Plan, EtcdSettings), String> {
@@ -74,6 +78,7 @@ fn of(given: &Given, name: &str, is_adopted: bool) -> Result<(Plan, EtcdSettings
     directories(given, Path::new(&data_dir), is_adopted, &mut plan);
     etcd.is_adopted = is_adopted;
     etcd.accepts_account_loss = given.is_on("accept-account-loss");
+    etcd.forces_new_cluster = given.is_on("force-new-cluster");
     let is_member = etcd.is_adopted || offline::is_member(Path::new(&data_dir));
     etcd.name = (given.get("name").is_some() || !is_member).then(|| name.to_owned());
     clients(given, &mut plan, &mut etcd)?;
@@ -396,7 +401,7 @@ mod tests {
         for (line, expected) in [
             ("--nmae a", "flag provided but not defined: -nmae"),
             ("--client-cert-auth false", "'false' is not a valid flag"),
-            ("--force-new-cluster", "remex cluster recover"),
+            ("--proxy on", "every member serves them"),
             ("--discovery-srv example.test", "--discovery-srv for a new member"),
             ("--listen-peer-urls unix://peer:1", "only over TCP"),
             ("--peer-crl-file a", "no revocation lists"),

@@ -50,6 +50,7 @@ const ROWS: &[Row] = &[
     row(Same, Text, "listen-metrics-urls", "URLs with only `/metrics`, `/health`, `/livez` and `/readyz`, which need no user."),
     row(Differs, Text, "initial-cluster", "Members as `NAME=URL`, all with the same scheme. A majority of them creates the cluster. At a restart, the node also searches there for moved members and for a second cluster."),
     row(Differs, Text, "initial-cluster-state", "`new` or `existing`. With `existing`, a node also joins without `etcdctl member add`, unless it was removed."),
+    row(Differs, Switch, "force-new-cluster", "Removes all other members at each start, so that this one serves alone with its data. Unlike in etcd, it keeps writes that are in its log but were not committed."),
     row(Differs, Text, "discovery discovery-srv discovery-token discovery-endpoints", "Ignored if the member has data, as in etcd. Refused for a new member, like `discovery-config` in the file: list the members in `--initial-cluster`."),
     row(Differs, Switch, "strict-reconfig-check", "With `false`, members can be added while others do not run. A change that would lose the quorum is always refused."),
     row(Differs, Uint, "max-learners experimental-max-learners", "Maximum number of learners. The default is 1. Only the member that receives `etcdctl member add` checks it, and a restart does not."),
@@ -98,7 +99,6 @@ const ROWS: &[Row] = &[
     row(Ignored, Text, "discovery-fallback discovery-proxy discovery-srv-name discovery-dial-timeout discovery-request-timeout discovery-keepalive-time discovery-keepalive-timeout discovery-cert discovery-key discovery-cacert discovery-user discovery-password", "Remex has no discovery."),
     row(Ignored, Switch, "discovery-insecure-transport discovery-insecure-skip-tls-verify", "Remex has no discovery."),
 
-    row(Refused, Switch, "force-new-cluster", "To continue with the data of one member, see `remex cluster recover --help`."),
     row(Refused, Text, "client-crl-file peer-crl-file", "Remex reads no revocation lists. Replace the CA, or use certificates that expire soon."),
     row(Refused, Text, "peer-client-cert-file peer-client-key-file", "Use `--peer-cert-file` with a certificate for servers and clients."),
     row(Refused, Text, "proxy", "Send the requests to a member, because every member serves them."),

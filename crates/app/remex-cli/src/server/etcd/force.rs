@@ -1,0 +1,39 @@
+//! `--force-new-cluster`: a member continues alone with its data, after its cluster has lost the quorum.
+//!
+//! As in etcd, the option acts at every start, and has no effect on a directory without data.
+
+use remex::offline::adoption::Origin;
+use remex::{Config, offline};
+use remex_model::{Member, MemberRole};
+
+use crate::server::not_opened;
+use crate::terminal::exit::{Exit, Failure};
+
+/// The warning of a start, and the finding of a check.
+pub(crate) const EFFECT: &str = "--force-new-cluster removes all other members at each start, and \
+    the writes that only they have are lost; restart without this option before you add members";
+
+/// Removes the other members from the data directory of the node.
+pub(crate) async fn remove_other_members(config: &Config) -> Result<(), Failure> {
+    tracing::warn!("{EFFECT}");
+    let config = config.clone();
+    let task = tokio::task::spawn_blocking(move || offline::remove_other_members(&config));
+    let removed = task.await.map_err(|error| Failure::new(Exit::Failure, error))?;
+    removed.map_err(not_opened)?.iter().for_each(log_removal);
+    Ok(())
+}
+
+/// Removes the other members from those of etcd, so that an adoption waits for none of them.
+pub(crate) fn keep_only_own(origin: &mut Origin) {
+    for (other, _) in origin.members.extract_if(.., |(member, _)| member.id != origin.id) {
+        log_removal(&other);
+    }
+    for (_, role) in &mut origin.members {
+        *role = MemberRole::Voter;
+    }
+}
+
+fn log_removal(member: &Member) {
+    let Member { name, id, peer_address, .. } = member;
+    tracing::info!(member = %name, %id, address = %peer_address, "removed a member by force");
+}

@@ -241,6 +241,18 @@ tests:
           - {labels: '{alertname="RemexBackupLate", job="remex"}', value: 1}
           - {labels: '{alertname="RemexCertificateExpires", job="remex", instance="a", certificate="ca"}', value: 1}
 
+  - name: the importer of a mirror stops
+    interval: 1m
+    input_series:
+      - *up
+      - {series: 'remex_mirror_lag_seconds{job="remex", instance="a"}', values: 1x9 1+60x10}
+    promql_expr_test:
+      - {eval_time: 9m, expr: *firing, exp_samples: []}
+      - eval_time: 15m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="RemexMirrorLags", job="remex"}', value: 1}
+
   - name: an alarm, a quota that refuses a client every four minutes, a single burst, and a slow start
     interval: 1m
     input_series:

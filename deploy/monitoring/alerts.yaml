@@ -186,6 +186,15 @@ groups:
           summary: The scheduled backup of {{ $labels.job }} is overdue, or paused after a restore.
           description: Run `remex doctor` to see the cause, and the time of the last good backup.
 
+      # Kubernetes compacts revisions that are five minutes old, and the history of the mirror then gets a gap.
+      - alert: RemexMirrorLags
+        expr: min by (job) (remex_mirror_lag_seconds) > 60
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The mirror {{ $labels.job }} is more than a minute behind its etcd.
+          description: Run `remex doctor` to see the cause.
+
       # The delay leaves time for tools that renew a certificate 30 days before it expires.
       - alert: RemexCertificateExpires
         expr: remex_certificate_expiry_timestamp_seconds - time() < 30 * 86400

@@ -73,6 +73,7 @@ settings! {
             .filter(|kind| users && match kind {
                 OpKind::Writes => true,
                 OpKind::QueueDelete | OpKind::ContinueDelete => seed.is_multiple_of(7),
+                OpKind::Mirror => seed.is_multiple_of(5),
                 _ => rng.chance(5_000),
             }).collect(),
         watchers: usize = rng.pick(&[0, 1, 2, 4]),

@@ -80,6 +80,12 @@ impl Client {
         Ok(client)
     }
 
+    pub(crate) fn without_metadata(&self, name: &'static str) -> Self {
+        let mut client = self.clone();
+        client.headers.remove(name);
+        client
+    }
+
     /// Calls an RPC that has one response.
     ///
     /// # Errors

@@ -38,6 +38,8 @@ mod ids;
 mod kv;
 mod log_time;
 mod membership;
+#[doc(hidden)]
+pub mod mirror;
 mod op;
 mod proposal;
 mod released;

@@ -4,6 +4,7 @@
 
 use crate::auth::RuleChange;
 use crate::backup::BackupWrite;
+use crate::mirror::MirrorWrite;
 use crate::{
     Action, AdminWrite, ClusterVersion, Condition, DeleteStep, Error, Failure, Footprint, Guard,
     Import, Key, KeyRange, Limits, MaintenanceWrite, Replacement, Revision, SettingChange, Touch,
@@ -60,6 +61,8 @@ pub enum Op {
     Maintenance(MaintenanceWrite),
     /// Adds keys and leases from another store.
     Import(Box<Import>),
+    /// Advances or ends a mirror of etcd. Its encoding has no idempotency key.
+    Mirror(Box<MirrorWrite>),
     /// Erases the earlier values of a key. Its encoding has no idempotency key.
     Forget(Key),
     /// Changes the schedule or a job of the backups. Its encoding has no idempotency key.
@@ -104,7 +107,7 @@ pub enum Applied {
         /// False if it had this state before.
         has_changed: bool,
     },
-    /// The step of the import was applied.
+    /// The step of the import, or the change of the mirror, was applied.
     Imported,
     /// The earlier values of the key were erased.
     Forgotten,
@@ -172,6 +175,7 @@ impl Op {
                 Touch::new(Action::Manage).into()
             }
             Self::Import(import) => Touch::new(Action::Import).plus(import.data_bytes()).into(),
+            Self::Mirror(write) => Touch::new(Action::Import).plus(write.data_bytes()).into(),
             Self::Forget(key) => Touch::key(Action::Manage, key).into(),
             Self::Irregular(it) => it.op.footprint().after(&it.conditions, it.step.as_ref()),
         }
@@ -192,6 +196,7 @@ impl Op {
             Self::Maintenance(_) | Self::Import(_) => ClusterVersion::MAINTENANCE,
             Self::Update { .. } | Self::Guarded { .. } | Self::Forget(_) => ClusterVersion::UPDATES,
             Self::Backup(write) => write.cluster_version(),
+            Self::Mirror(_) => ClusterVersion::MIRRORS,
             Self::Irregular(it) => newest(&it.conditions, Condition::since).max(it.op.since()),
         }
     }
@@ -209,6 +214,7 @@ impl Op {
             Self::Guarded { guard, writes } => limits.admit_guarded(guard, writes),
             Self::Settings(changes) => limits.admit_settings(changes),
             Self::Import(import) => import.check(limits),
+            Self::Mirror(write) => write.check(limits),
             Self::Forget(key) => limits.admit_key(key),
             // A low limit must not block the administration, which has its own limits.
             Self::Auth(_) | Self::Maintenance(_) | Self::Backup(_) => Ok(()),

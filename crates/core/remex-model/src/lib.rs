@@ -39,6 +39,8 @@ pub use reads::history::{HistoryEnd, HistoryPage, HistoryPosition, PastChange, R
 pub use reads::scan::{Rank, Scan, ScanFilter, ScanPage, Scanner};
 pub use reads::watch::{Change, ExtendedChanges, RevisionChanges, Watch, Watcher};
 pub use reason::{ExtendedError, Reason};
+#[doc(hidden)]
+pub use remex_command::mirror;
 pub use remex_command::{
     AdminWrite, Alarm, AlarmKind, Base, Batch, BatchBuilder, BatchTime, Caller, ClusterId,
     ClusterSettings, ClusterVersion, Command, Comparison, Condition, Consistency, Context,

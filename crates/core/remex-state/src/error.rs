@@ -1,6 +1,7 @@
 //! Errors of the state machine.
 
 use remex_engine::EngineError;
+use remex_model::mirror::Gap;
 use remex_model::{DecodeError, HistoryEnd, Index, Key, Revision};
 use thiserror::Error;
 
@@ -106,6 +107,14 @@ pub enum ReadError {
         /// A revision of this cluster to continue with.
         next: Revision,
     },
+    /// The read needs revisions that a mirror has missed.
+    #[error(
+        "the history has a gap between the revisions {} and {}, which etcd compacted before its \
+         mirror got them",
+        .0.last,
+        .0.next
+    )]
+    NotMirrored(Gap),
     /// The requested revision does not exist yet.
     #[error("the requested revision does not exist yet; the newest revision is {current}")]
     Future {

@@ -5,6 +5,7 @@
 
 #![warn(clippy::wildcard_enum_match_arm)]
 
+use remex_command::mirror::{MirrorChange, MirrorWrite};
 use remex_command::{
     Base, Condition, Guard, Irregular, KeyRange, Op, Predicate, Replacement, Value, Write,
 };
@@ -26,6 +27,7 @@ listed_enum! {
         Admin,
         Maintenance,
         Import,
+        Mirror,
         Forget,
         Backup,
         Irregular,
@@ -47,6 +49,7 @@ impl OpKind {
             Op::Admin(_) => Self::Admin,
             Op::Maintenance(_) => Self::Maintenance,
             Op::Import(_) => Self::Import,
+            Op::Mirror(_) => Self::Mirror,
             Op::Forget(_) => Self::Forget,
             Op::Backup(_) => Self::Backup,
             Op::Irregular(_) => Self::Irregular,
@@ -76,6 +79,10 @@ impl Client {
             OpKind::Admin => administration::change_quota(rng),
             OpKind::Maintenance => administration::compact(rng, checks.replay.revision()),
             OpKind::Import => administration::import(rng, env),
+            // A running mirror would refuse the writes that all other checks need.
+            OpKind::Mirror => {
+                Op::Mirror(MirrorWrite { importer: 1, number: 1, change: MirrorChange::End }.into())
+            }
             // Only root may forget the last two keys. The last one has the most values and watchers.
             OpKind::Forget => Op::Forget(rng.pick(&[KEYS[0], KEYS[2], "key-0"]).into()),
             OpKind::Backup => administration::change_backups(rng, checks.backups.next_job()),

@@ -128,7 +128,11 @@ fn is_checked_in_log(operation: &Operation, receipt: &Receipt) -> bool {
     let ClientRequest::Write(proposal) = &operation.request else { return false };
     match (&proposal.op, rejection(receipt)) {
         (
-            Op::Maintenance(_) | Op::Backup(_) | Op::QueueDelete(_) | Op::ContinueDelete { .. },
+            Op::Maintenance(_)
+            | Op::Mirror(_)
+            | Op::Backup(_)
+            | Op::QueueDelete(_)
+            | Op::ContinueDelete { .. },
             _,
         ) => true,
         // Another client has changed the same name first.

@@ -31,7 +31,7 @@ pub(crate) struct Role {
     pub(crate) permissions: Vec<Permission>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Accounts {
     pub(super) is_enabled: bool,
     /// etcd increases it with each change of a user or a role.

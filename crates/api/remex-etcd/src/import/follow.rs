@@ -1,4 +1,5 @@
-//! [`Follower`]: repeats the changes of a running etcd in Remex.
+//! [`Follower`]: repeats the changes of a running etcd in a target that stores no position. It serves an import that
+//! only catches up after its snapshot, and targets that cannot be a [`Mirror`](super::Mirror).
 //!
 //! A watch delivers the keys. etcd has no watch for leases, so the follower lists them at intervals, which also shows
 //! whether the connection still works. If users or roles have changed, they come from another snapshot at the end.
@@ -6,34 +7,18 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use bytes::Bytes;
-use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::accounts::Accounts;
 use super::link::{Link, RETRY_PAUSE, RETRY_TIME, in_time};
+use super::source::{self, ChangeStream};
 use super::target::Target;
 use super::{Error, Progress, download};
-use crate::client::Receiver;
-use crate::proto::method::{
-    AUTH_STATUS, LEASE_LEASES, LEASE_TIME_TO_LIVE, RANGE, ROLE_LIST, USER_LIST, WATCH,
-};
-use crate::proto::{
-    Empty, KeyValue, LeaseTimeToLiveRequest, RangeRequest, WatchCreateRequest, WatchRequest,
-    WatchResponse, event_type,
-};
+use crate::proto::method::{AUTH_STATUS, ROLE_LIST, USER_LIST};
+use crate::proto::{Empty, KeyValue};
 use crate::status::{Code, Status};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-
-/// Number of leases whose time to live is requested at the same time.
-const CONCURRENT_REQUESTS: usize = 64;
-
-/// The follower collects changes that have already arrived up to this size, and writes them together.
-const BATCH_BYTES: usize = 1 << 20;
-
-/// The key and the end of the range with all keys.
-const ALL_KEYS: Bytes = Bytes::from_static(&[0]);
 
 pub(super) struct Follower<'a> {
     pub(super) source: Link,
@@ -122,22 +107,15 @@ impl Follower<'_> {
     /// Follows one member of etcd until the last poll.
     async fn watch(&mut self) -> Result<(), Error> {
         let mut poll = self.poll().await?;
-        let create = WatchCreateRequest {
-            key: ALL_KEYS,
-            range_end: ALL_KEYS,
-            // After a compaction at the next revision, some versions of etcd omit its deletes without an error.
-            start_revision: self.position,
-            ..WatchCreateRequest::default()
-        };
-        let request = WatchRequest { create_request: Some(create), ..WatchRequest::default() };
-        let (_sender, mut events) =
-            self.source.open(WATCH, &request).await.map_err(Error::Source)?;
+        let opened = ChangeStream::open(&mut self.source, self.position).await;
+        let mut events = opened.map_err(Error::Source)?;
         let mut next_poll = Instant::now() + POLL_INTERVAL;
         loop {
             let is_behind = self.position < poll.revision;
-            (self.progress)(Progress::Following {
-                revision: self.position,
-                behind: (poll.revision - self.position).max(0),
+            let (revision, behind) = (self.position, (poll.revision - self.position).max(0));
+            (self.progress)(match self.target.revision == revision {
+                true => Progress::Following { revision, behind },
+                false => Progress::WithoutHistory { revision },
             });
             if !is_behind {
                 if let Some(live) = poll.live_leases.take() {
@@ -152,11 +130,10 @@ impl Follower<'_> {
                     continue;
                 }
             }
-            let response = tokio::select! {
-                response = in_time(events.next()) => response,
+            let changes = tokio::select! {
+                changes = in_time(events.next(self.position)) => changes.map_err(Error::Source)?,
                 () = sleep_until(next_poll), if !is_behind => continue,
             };
-            let changes = self.collect(response, &mut events).map_err(Error::Source)?;
             // A client may have granted a lease after the list, even with the id of an ended one.
             if let Some(live) = &mut poll.live_leases {
                 let later = changes.iter().filter(|it| it.mod_revision > poll.listed_after);
@@ -164,35 +141,6 @@ impl Follower<'_> {
             }
             self.repeat(&changes).await?;
         }
-    }
-
-    /// Returns the new changes in a response, and in those that have arrived after it. Each response has whole revisions.
-    fn collect(
-        &self,
-        first: Result<Option<WatchResponse>, Status>,
-        events: &mut Receiver<WatchResponse>,
-    ) -> Result<Vec<KeyValue>, Status> {
-        let (mut changes, mut bytes, mut next) = (Vec::new(), 0, Some(first));
-        while let Some(response) = next {
-            let response = response?.ok_or(Status::STOPPED)?;
-            if response.compact_revision != 0 {
-                return Err(Status::COMPACTED);
-            }
-            if response.canceled {
-                // The first request of the next attempt reports a permanent cause.
-                return Err(Status::new(Code::Canceled, response.cancel_reason));
-            }
-            for event in response.events {
-                let mut kv = event.kv.unwrap_or_default();
-                if event.kind == event_type::DELETE {
-                    (kv.version, kv.lease) = (0, 0);
-                }
-                bytes += size_of::<KeyValue>() + kv.key.len() + kv.value.len();
-                changes.extend((kv.mod_revision > self.position).then_some(kv));
-            }
-            next = if bytes < BATCH_BYTES { events.next().now_or_never() } else { None };
-        }
-        Ok(changes)
     }
 
     async fn repeat(&mut self, changes: &[KeyValue]) -> Result<(), Error> {
@@ -204,21 +152,18 @@ impl Follower<'_> {
 
     async fn poll(&mut self) -> Result<Poll, Error> {
         let is_last = (self.should_stop)();
-        // The list of leases is local to the member, so a linearizable read must come first.
         let listed_after = self.source_revision().await?;
-        let listed = self.source.call_once(LEASE_LEASES, &Empty {}).await.map_err(Error::Source)?;
-        let live: BTreeSet<i64> = listed.leases.iter().map(|lease| lease.id).collect();
+        let live = source::list_leases(&mut self.source).await.map_err(Error::Source)?;
         let revision = self.source_revision().await?;
         self.add_leases(live.clone()).await?;
         self.target.extend_leases().await?;
+        self.target.read_revision().await?;
         self.lost = None;
         Ok(Poll { revision, live_leases: Some(live), listed_after, is_last })
     }
 
     async fn source_revision(&mut self) -> Result<i64, Error> {
-        let request = RangeRequest { key: ALL_KEYS, count_only: true, ..RangeRequest::default() };
-        let response = self.source.call_once(RANGE, &request).await.map_err(Error::Source)?;
-        let header = response.header.unwrap_or_default();
+        let header = source::read_header(&mut self.source).await.map_err(Error::Source)?;
         let is_other = ![0, header.cluster_id].contains(&self.cluster_id);
         if is_other || header.revision < self.position {
             return Err(Error::OtherCluster);
@@ -235,19 +180,13 @@ impl Follower<'_> {
             Some(&id @ ..0) => return Err(Error::NegativeLease(id)),
             Some(_) => {}
         }
-        let client = &self.source.client().await.map_err(Error::Source)?;
-        let requests = stream::iter(ids).map(|id| async move {
-            let request = LeaseTimeToLiveRequest { id, keys: false };
-            Ok((id, in_time(client.call(LEASE_TIME_TO_LIVE, &request)).await?.granted_ttl))
-        });
-        let leases: Result<Vec<_>, Status> =
-            requests.buffer_unordered(CONCURRENT_REQUESTS).try_collect().await;
+        let leases = source::read_ttls(&mut self.source, ids).await;
         self.target.add_leases(&leases.map_err(Error::Source)?).await
     }
 }
 
 /// Returns whether it is certain that etcd still has these accounts.
-async fn has_accounts(accounts: &Accounts, source: &mut Link) -> Result<bool, Status> {
+pub(super) async fn has_accounts(accounts: &Accounts, source: &mut Link) -> Result<bool, Status> {
     match source.call_once(AUTH_STATUS, &Empty {}).await {
         Ok(now) => {
             Ok(now.enabled == accounts.is_enabled && Some(now.auth_revision) == accounts.revision)

@@ -57,9 +57,23 @@ impl Link {
         members: Vec<(String, Option<ClientTls>)>,
         credentials: Credentials,
     ) -> Result<Self, Status> {
-        let mut link = Self { members, credentials, client: None, in_process: None };
-        link.client().await?;
-        Ok(link)
+        Self::unconnected(members, credentials).connected().await
+    }
+
+    /// The second half of [`Link::connect`].
+    #[doc(hidden)]
+    pub async fn connected(mut self) -> Result<Self, Status> {
+        self.client().await?;
+        Ok(self)
+    }
+
+    /// Like [`Link::connect`], but connects with the first request.
+    #[doc(hidden)]
+    pub fn unconnected(
+        members: Vec<(String, Option<ClientTls>)>,
+        credentials: Credentials,
+    ) -> Self {
+        Self { members, credentials, client: None, in_process: None }
     }
 
     /// Returns the link to a node in this process, as the target of an import.
@@ -91,9 +105,17 @@ impl Link {
         method: Method<Q, R>,
         request: &Q,
     ) -> Result<R, Status> {
-        match &self.in_process {
-            Some(node) => node.call(method, request).await,
-            None => in_time(self.client().await?.call(method, request)).await,
+        if let Some(node) = &self.in_process {
+            return node.call(method, request).await;
+        }
+        let client = self.client().await?;
+        match in_time(client.call(method, request)).await {
+            // A new connection would make a mirror compare all keys, whenever its token expires.
+            Err(status) if self.needs_new_token(&status) => {
+                let client = self.client.insert(self.authenticate(client).await?);
+                in_time(client.call(method, request)).await
+            }
+            result => result,
         }
     }
 
@@ -110,10 +132,14 @@ impl Link {
 
     /// Returns whether a new connection or a later attempt may succeed.
     pub(super) fn is_temporary(&self, status: &Status) -> bool {
-        let can_log_in = matches!(self.credentials, Credentials::Password(..));
         matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded | Code::Canceled)
             || [Status::TOO_MANY_REQUESTS, Status::NOT_FOR_LEARNER].contains(status)
-            || can_log_in && [Status::INVALID_TOKEN, Status::AUTH_REVISION_OLD].contains(status)
+            || self.needs_new_token(status)
+    }
+
+    fn needs_new_token(&self, status: &Status) -> bool {
+        let can_log_in = matches!(self.credentials, Credentials::Password(..));
+        can_log_in && [Status::INVALID_TOKEN, Status::AUTH_REVISION_OLD].contains(status)
     }
 
     /// Makes the next request connect to the next member.
@@ -147,13 +173,18 @@ impl Link {
             Ok(connected) => connected.map_err(|status| unreachable(status.message()))?,
             Err(_) => return Err(unreachable("no response")),
         };
+        self.authenticate(client).await
+    }
+
+    async fn authenticate(&self, client: Client) -> Result<Client, Status> {
         match &self.credentials {
             Credentials::None => Ok(client),
             Credentials::Authorization(value) => client.with_metadata("authorization", value),
             Credentials::Password(name, password) => {
                 let request =
                     AuthenticateRequest { name: name.clone(), password: password.clone() };
-                match in_time(client.call(AUTHENTICATE, &request)).await {
+                // Some releases of etcd refuse a login that has an expired token.
+                match in_time(client.without_metadata("token").call(AUTHENTICATE, &request)).await {
                     Ok(response) => client.with_metadata("token", &response.token),
                     Err(status) if status == Status::AUTH_NOT_ENABLED => Ok(client),
                     Err(status) => Err(status),

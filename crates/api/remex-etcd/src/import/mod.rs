@@ -1,11 +1,12 @@
 //! Moves the data of etcd into Remex ([guide](../../../../../docs/how-to/import-from-etcd.md)).
 //!
-//! Every import begins with a snapshot of etcd, because only a snapshot has the keys, the leases and the password hashes at
+//! An import for a move begins with a snapshot of etcd, because only a snapshot has the keys, the leases and the password hashes at
 //! one revision. The import from a running etcd then follows its changes.
 //!
 //! - `bolt`, `snapshot`, `accounts`: read a file of etcd. `member` reads a whole data directory, with its log.
 //! - `kept`: which users, roles and permissions Remex can keep.
 //! - `link`: the connections. `target`, `users`: the writes to Remex. `follow`: the changes after the snapshot.
+//! - `source`: the requests to a running etcd. `mirror`: follows it for long, and continues after any failure.
 //!
 //! Missing: the history before the snapshot.
 
@@ -15,7 +16,9 @@ mod follow;
 mod kept;
 mod link;
 mod member;
+mod mirror;
 pub(crate) mod snapshot;
+mod source;
 mod target;
 mod users;
 
@@ -28,6 +31,8 @@ pub use self::kept::KeptAccounts;
 use self::link::in_time;
 pub use self::link::{Credentials, Link};
 pub use self::member::EtcdMember;
+#[doc(hidden)]
+pub use self::mirror::{Mirror, Start};
 pub use self::snapshot::EtcdSnapshot;
 #[doc(hidden)]
 pub use self::snapshot::KeyOutline;
@@ -38,7 +43,7 @@ use crate::proto::method::{AUTH_ENABLE, SNAPSHOT};
 use crate::status::Status;
 
 /// Number of revisions that Remex skips at the end, because etcd may have used them after the last copied one.
-const REVISION_MARGIN: i64 = 1_000_000_000;
+const REVISION_MARGIN: i64 = remex_model::Import::REVISION_MARGIN.cast_signed();
 
 /// Why an import has failed.
 #[derive(Debug, thiserror::Error)]
@@ -62,6 +67,30 @@ pub enum Error {
     /// The import could not extend the leases in time.
     #[error("the import has paused so long that leases may have expired in Remex")]
     Stalled,
+    /// etcd has another history than its mirror, for this reason.
+    #[error("{0}")]
+    Diverged(String),
+    /// The target has used the revisions that the import needs.
+    #[error(
+        "Remex is at revision {revision}, so it cannot repeat those of etcd, which is at {etcd}"
+    )]
+    #[non_exhaustive]
+    Ahead {
+        /// The revision of Remex.
+        revision: i64,
+        /// The revision of etcd.
+        etcd: i64,
+    },
+    /// The mirror was ended, or another client has written to a target that is not read-only.
+    #[error("Remex no longer follows etcd, and is at revision {revision} of its own")]
+    #[non_exhaustive]
+    Ended {
+        /// The revision of Remex.
+        revision: i64,
+    },
+    /// A later importer has taken the mirror over.
+    #[error("another importer has taken over, so this one stops")]
+    OtherImporter,
 }
 
 /// What an import is doing.
@@ -79,6 +108,14 @@ pub enum Progress {
     Reconnecting(String),
     /// It copies all keys again, because etcd has compacted the next changes.
     Compacted,
+    /// It has read some keys of etcd, to copy them or to compare them with those of Remex.
+    Reading { keys: u64, total: u64 },
+    /// It has copied all keys again, and the revisions between these two are missing.
+    Gap { last: i64, next: i64 },
+    /// It has repeated etcd's changes up to a revision, but under other numbers.
+    WithoutHistory { revision: i64 },
+    /// It cannot continue for this reason, and retries.
+    Waiting(String),
 }
 
 /// The result of an import.
@@ -185,6 +222,14 @@ impl Importer {
         }
         let Target { keys, leases, snapshot_revision, revision, .. } = target;
         Ok(Summary { keys, leases: leases.len() as u64, snapshot_revision, revision, ..summary })
+    }
+}
+
+impl EtcdSnapshot {
+    /// Returns whether etcd has enabled users.
+    #[doc(hidden)]
+    pub fn needs_authentication(&self) -> bool {
+        self.accounts.is_enabled
     }
 }
 

@@ -29,7 +29,7 @@ const EXTENSION_INTERVAL: Duration = Duration::from_secs(20);
 pub(super) const TTL_MIN_S: i64 = 2;
 
 /// A step with several revisions, or with keys of a copy, ends at this size.
-const STEP_BYTES: usize = 512 * 1024;
+pub(super) const STEP_BYTES: usize = 512 * 1024;
 
 /// Size of the fields of a request apart from its changes.
 const REQUEST_FIELDS_BYTES: usize = 64;
@@ -192,6 +192,11 @@ impl Target {
         self.write(ImportRequest { revision, is_copy, ..ImportRequest::default() }).await
     }
 
+    /// Updates [`Target::revision`], which the writes of other clients raise too.
+    pub(super) async fn read_revision(&mut self) -> Result<(), Error> {
+        self.write(ImportRequest::default()).await
+    }
+
     /// Adds leases, each with its time to live in seconds.
     pub(super) async fn add_leases(&mut self, leases: &[(i64, i64)]) -> Result<(), Error> {
         self.leases.extend(leases.iter().copied());
@@ -246,14 +251,8 @@ impl Target {
     ) -> Result<(), Error> {
         // A lease has at most 32 bytes.
         for part in leases.chunks((self.step_bytes() / 32).clamp(1, Import::ITEMS_MAX)) {
-            let encoded = part.iter().flat_map(|&(id, ttl)| {
-                let granted_ttl = ttl.max(TTL_MIN_S);
-                let ttl = hold_s.map_or(0, |hold_s| granted_ttl.saturating_add(hold_s));
-                LeaseTimeToLiveResponse { id, ttl, granted_ttl, ..Default::default() }
-                    .encode_length_delimited_to_vec()
-            });
-            self.write(ImportRequest { leases: encoded.collect(), ..ImportRequest::default() })
-                .await?;
+            let leases = encode_leases(part, hold_s);
+            self.write(ImportRequest { leases, ..ImportRequest::default() }).await?;
         }
         Ok(())
     }
@@ -280,23 +279,34 @@ impl Target {
     }
 }
 
+/// Encodes leases, each with its time to live in seconds. They end `hold_s` after that time, or without it at once.
+pub(super) fn encode_leases(leases: &[(i64, i64)], hold_s: Option<i64>) -> Bytes {
+    let encoded = leases.iter().flat_map(|&(id, ttl)| {
+        let granted_ttl = ttl.max(TTL_MIN_S);
+        let ttl = hold_s.map_or(0, |hold_s| granted_ttl.saturating_add(hold_s));
+        LeaseTimeToLiveResponse { id, ttl, granted_ttl, ..Default::default() }
+            .encode_length_delimited_to_vec()
+    });
+    encoded.collect()
+}
+
 /// The changes of the next step.
 #[derive(Debug, Default)]
-struct Changes {
-    encoded: Vec<u8>,
+pub(super) struct Changes {
+    pub(super) encoded: Vec<u8>,
     count: usize,
 }
 
 impl Changes {
     /// An empty step accepts everything.
-    fn has_space(&self, changes: &[KeyValue], bytes_max: usize) -> bool {
+    pub(super) fn has_space(&self, changes: &[KeyValue], bytes_max: usize) -> bool {
         let bytes: usize = changes.iter().map(|change| change.encoded_len() + 4).sum();
         self.count == 0
             || self.count + changes.len() <= Import::ITEMS_MAX
                 && self.encoded.len() + bytes + REQUEST_FIELDS_BYTES <= bytes_max
     }
 
-    fn push(&mut self, change: &KeyValue) {
+    pub(super) fn push(&mut self, change: &KeyValue) {
         change.encode_length_delimited(&mut self.encoded).expect("a vector has enough space");
         self.count += 1;
     }

@@ -96,6 +96,8 @@ methods! {
 
     PREPARE_IMPORT: PrepareImportRequest => PrepareImportResponse, "/remex.Import/Prepare" [];
     IMPORT: ImportRequest => HeaderResponse, "/remex.Import/Step" [];
+    MIRROR: MirrorRequest => MirrorResponse, "/remex.Import/Mirror" [];
+    MIRROR_KEYS: MirrorKeysRequest => MirrorKeysResponse, "/remex.Import/Keys" [];
 
     HEALTH_CHECK: HealthCheckRequest => HealthCheckResponse, "/grpc.health.v1.Health/Check" [];
     HEALTH_WATCH: HealthCheckRequest => HealthCheckResponse, "/grpc.health.v1.Health/Watch" [];

@@ -2,9 +2,10 @@
 
 use bytes::Bytes;
 use remex_model::auth::Need;
+use remex_model::mirror::Mode;
 use remex_model::{
-    Consistency, Error, ExtendedCommand, Import, ImportedLease, KeyRange, List, Order, Outcome,
-    ReadOptions, RequestKey, Revision, SettingId, Write,
+    Consistency, Error, ExtendedCommand, Import, ImportedLease, Key, KeyRange, List, ListResponse,
+    Order, Outcome, ReadOptions, RequestKey, Revision, SettingId, Write,
 };
 
 use crate::context::Context;
@@ -22,16 +23,12 @@ pub(crate) async fn prepare(
 ) -> Result<PrepareImportResponse, Status> {
     context.authorize(Need::Root).await?;
     context.check_space(0, Vec::new).await?;
-    let first_key = List {
-        range: KeyRange::all(),
-        after: None,
-        limit: 1,
-        order: Order::Ascending,
-        keys_only: true,
-        count_max: 0,
-        options: ReadOptions::default(),
-    };
-    let page = context.call.list(first_key, Consistency::Linearizable).await?;
+    let page = list_keys(context, None, 1).await?;
+    if let Some(mirror) = context.admin().maintenance().mirror
+        && mirror.mode == Mode::ReadOnly
+    {
+        return Err(mirror.refusal().into());
+    }
     check_limits(context, &request)?;
     let mut revision = context.admin().revision();
     if !page.items.is_empty() {
@@ -39,7 +36,7 @@ pub(crate) async fn prepare(
             return Err(Status::fixed(Code::AlreadyExists, "the cluster already has keys"));
         }
         // A cluster whose members cannot apply an import must keep its keys.
-        write(context, Import::default(), None).await?;
+        write_command(context, ExtendedCommand::import(Import::default(), None)).await?;
         let delete = vec![Write::DeleteRange { range: KeyRange::all() }];
         revision = context.call.restarted().write_all(delete).await?.revision;
     }
@@ -49,6 +46,23 @@ pub(crate) async fn prepare(
         revision: convert::signed(revision.get()),
         request_bytes_max: call.service().limits().request_bytes_max as u64,
     })
+}
+
+pub(super) async fn list_keys(
+    context: &Context,
+    after: Option<Key>,
+    limit: usize,
+) -> Result<ListResponse, Error> {
+    let list = List {
+        range: KeyRange::all(),
+        after,
+        limit,
+        order: Order::Ascending,
+        keys_only: false,
+        count_max: 0,
+        options: ReadOptions::default(),
+    };
+    context.call.list(list, Consistency::Linearizable).await
 }
 
 fn check_limits(context: &Context, request: &PrepareImportRequest) -> Result<(), Status> {
@@ -85,24 +99,33 @@ pub(crate) async fn step(
 ) -> Result<HeaderResponse, Status> {
     context.authorize(Need::Root).await?;
     context.check_space(request.changes.len(), Vec::new).await?;
-    let mut import = Import::default();
-    (import.revision, import.is_copy) = (revision(request.revision), request.is_copy);
-    import.leases = sequence(request.leases, |lease: LeaseTimeToLiveResponse| {
-        let ms = |seconds: i64| seconds.max(0).cast_unsigned().saturating_mul(1000);
-        ImportedLease::new(convert::lease(lease.id), ms(lease.granted_ttl), ms(lease.ttl))
-    })?;
-    import.changes = sequence(request.changes, convert::imported_change)?;
+    let import = decode_step(request.revision, request.is_copy, request.leases, request.changes)?;
     let request_key = (!request.id.is_empty()).then_some(RequestKey::Text(request.id));
-    let revision = write(context, import, request_key).await?;
+    let revision = write_command(context, ExtendedCommand::import(import, request_key)).await?;
     Ok(HeaderResponse { header: context.header(revision) })
 }
 
-async fn write(
+pub(super) fn decode_step(
+    last_revision: i64,
+    is_copy: bool,
+    leases: Bytes,
+    changes: Bytes,
+) -> Result<Import, Status> {
+    let mut import = Import::default();
+    (import.revision, import.is_copy) = (revision(last_revision), is_copy);
+    import.leases = sequence(leases, |lease: LeaseTimeToLiveResponse| {
+        let ms = |seconds: i64| seconds.max(0).cast_unsigned().saturating_mul(1000);
+        ImportedLease::new(convert::lease(lease.id), ms(lease.granted_ttl), ms(lease.ttl))
+    })?;
+    import.changes = sequence(changes, convert::imported_change)?;
+    Ok(import)
+}
+
+pub(super) async fn write_command(
     context: &Context,
-    import: Import,
-    request_key: Option<RequestKey>,
+    command: ExtendedCommand,
 ) -> Result<Revision, Error> {
-    match context.call.write_extended(ExtendedCommand::import(import, request_key)).await? {
+    match context.call.write_extended(command).await? {
         Outcome::Written(written) => Ok(written.revision),
         Outcome::Failed { failure, .. } => Err(failure.into()),
         Outcome::Refused(_) | Outcome::KeyReused { .. } => {

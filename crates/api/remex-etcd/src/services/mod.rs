@@ -9,5 +9,6 @@ pub(crate) mod kv;
 pub(crate) mod lease;
 pub(crate) mod lock;
 pub(crate) mod maintenance;
+pub(crate) mod mirror;
 pub(crate) mod snapshot;
 pub(crate) mod watch;

@@ -8,7 +8,7 @@ use crate::context::Context;
 use crate::frame::{Encode, Encoded, Reply};
 use crate::proto::method::{self, Method};
 use crate::services::{
-    auth, cluster, election, health, import, kv, lease, lock, maintenance, snapshot, watch,
+    auth, cluster, election, health, import, kv, lease, lock, maintenance, mirror, snapshot, watch,
 };
 use crate::status::Status;
 use crate::stream::{Requests, Responses};
@@ -213,6 +213,8 @@ pub(super) static RPCS: &[Rpc] = &[
     unary!(RESIGN, election::resign, ReadWrite).label("lock"),
     unary!(PREPARE_IMPORT, import::prepare, Root),
     unary!(IMPORT, import::step, Root).with_values(),
+    unary!(MIRROR, mirror::update, Root).with_values(),
+    unary!(MIRROR_KEYS, mirror::keys, Root),
     unary!(HEALTH_CHECK, health::check, Anyone).health_check(),
     stream!(HEALTH_WATCH, health::watch, Anyone).label("health").on_learner(),
 ];

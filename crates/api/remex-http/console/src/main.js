@@ -4,6 +4,7 @@ import { hasStatus, hasToken, reads } from './api.js';
 import { display } from './bytes.js';
 import { connect, hasQuorum, health, live, subscribe } from './cluster.js';
 import { fill, h, icon, refresh, set } from './dom.js';
+import { count, duration } from './format.js';
 import { current, link, redraw } from './route.js';
 import { identify, isRoot, logOut, session } from './session.js';
 import { announce, button, empty, heading, notice, problem, toasts } from './ui.js';
@@ -22,6 +23,7 @@ import { users } from './views/users.js';
 
 /** @import {Child, Icon} from './dom.js' */
 /** @import {View} from './route.js' */
+/** @import {Mirror} from './wire.js' */
 
 /** @type {{name: Icon, title: string, view: View, group?: string, needsRoot?: boolean}[]} */
 const PAGES = [
@@ -100,10 +102,35 @@ function lostQuorum() {
       : button(`Read what ${live.cluster?.node} has`, () => setStaleReads(true)));
 }
 
+/** @type {Record<string, string>} */
+const MIRROR_STATES = {
+  in_sync: 'In sync',
+  behind: 'Catching up',
+  copying: 'Copying the keys',
+  failing: 'Cannot follow etcd',
+  stopped: 'No importer runs',
+  diverged: 'Stopped, because etcd was restored or replaced',
+};
+
+/**
+ * Says on every page that the data is a copy, and how old it is.
+ * @param {Mirror} mirror
+ * @returns {Child}
+ */
+function showMirror({ state, source, read_only, revision, lag_revisions, lag_ms, gaps }) {
+  const lacking = lag_revisions > 0 && revision > 0 && ` and ${count(lag_revisions, 'revision')}`;
+  return notice(state === 'in_sync' ? 'info' : state === 'diverged' ? 'bad' : 'warn',
+    h('p', {}, h('strong', {}, read_only ? 'Read-only mirror' : 'Unfinished import'), ` of etcd at ${source.replaceAll(',', ', ')}. `,
+      `${MIRROR_STATES[state] ?? state}: `, revision > 0 ? `revision ${revision}` : 'no complete copy', `, lag ${duration(lag_ms)}`, lacking, '.'),
+    gaps.length > 0 && h('p', {}, `The history has ${count(gaps.length, 'gap')}, `, gaps.length > 1 && 'the last one ',
+      `between the revisions ${gaps.at(-1)?.after} and ${gaps.at(-1)?.before}.`));
+}
+
 /** @returns {void} */
 function showFrame() {
   const main = h('main', { tabindex: -1 });
   const [status, alert] = [h('a', { href: link('overview') }), h('div', { class: 'connection', role: 'alert' })];
+  const mirror = h('div', { class: 'mirror' });
   const pages = PAGES.filter((page) => !page.needsRoot || isRoot());
   const links = pages.map(({ name, title }) => h('a', { href: link(name) }, icon(name), title));
   const menu = button(icon('menu'), () => set(menu, { 'aria-expanded': String(menu.ariaExpanded !== 'true') }),
@@ -117,12 +144,13 @@ function showFrame() {
         h('span', { class: 'muted' }, session.identity?.user ?? (hasToken() ? 'Token' : 'No login needed')),
         hasToken() && button('Log out', logOut, { class: 'small' }),
         button(icon('theme'), switchTheme, { class: 'plain', 'aria-label': 'Switch between light and dark' }))),
-    h('div', { class: 'content' }, alert, main));
+    h('div', { class: 'content' }, mirror, alert, main));
 
   subscribe(signal, () => {
     const { tone, text } = health();
     refresh(set(status, { class: `health ${tone}` }), text);
     refresh(alert, live.isLost ? lostConnection() : !hasQuorum() && current().view !== 'overview' && lostQuorum());
+    refresh(mirror, !live.isLost && live.cluster?.mirror && showMirror(live.cluster.mirror));
     if (!hasQuorum() || !live.cluster?.leader || live.isLost) return;
     if (reads.areStale) setStaleReads(false);
     if (!session.isKnown) {

@@ -73,7 +73,9 @@
  * @property {Member[]} members
  * @property {{member: string | null, code: string}[]} [problems]
  * @property {object} [certificate]
+ * @property {Mirror} [mirror]
  */
+/** @typedef {{state: string, source: string, read_only: boolean, revision: number, lag_revisions: number, lag_ms: number, gaps: {after: number, before: number}[]}} Mirror */
 /** @typedef {'reads' | 'writes' | 'errors' | 'read_p50_ms' | 'read_p99_ms' | 'write_p50_ms' | 'write_p99_ms' | 'sync_p99_ms'} Figure */
 /** @typedef {Record<Figure, number | null> & {time_ms: number, prefixes?: {prefix: WireKey, reads: number, writes: number}[]}} Sample */
 /** @typedef {{code: string, severity: 'critical' | 'warning', member: string | null, title: string, detail: string, fix: string}} Finding */

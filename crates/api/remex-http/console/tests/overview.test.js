@@ -106,3 +106,16 @@ test('the shown command adds a member, and a removal states its consequence', as
   await page.keyboard.press('Escape');
   assert.equal((await cluster.call('GET', '/v1/cluster')).members.length, 3);
 });
+
+test('every page of a mirror shows its lag, also while its source is down', async (t) => {
+  const source = await Cluster.start(1);
+  t.after(() => source.stop());
+  await source.put('color', 'red');
+  const mirror = await Cluster.start(1, ['--mirror', source.url]);
+  t.after(() => mirror.stop());
+  const { page } = await openFor(t, browser, mirror.url, { view: 'keys' });
+  await sees(page.locator('.mirror'), /Read-only mirror of etcd at .* In sync: revision 2, lag \d/);
+  await source.kill(source.nodes[0].process);
+  await sees(page.locator('.mirror'), /Cannot follow etcd: revision 2, lag \d/);
+  await assertAccessible(page);
+});

@@ -14,6 +14,7 @@ pub(crate) mod foreign_files;
 mod join;
 pub(crate) mod logs;
 pub(crate) mod lost_accounts;
+pub(crate) mod mirror;
 mod notify;
 mod peers;
 mod run;

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{future, io};
 
+use futures_util::future::OptionFuture;
 use remex::{Config, Fatal, Node, SecurityOptions, offline};
 use remex_dialects::{IMITATED_STORES, OptionNames};
 use remex_http::{Listener, NonHttpProtocol, Options, Port, ServerConfig, ServerTls};
@@ -23,6 +24,7 @@ use super::etcd::sockets::Sockets;
 use super::etcd::{EtcdSettings, force, member};
 use super::exit_codes::{failed, not_opened};
 use super::logs::{LogFormat, Logs};
+use super::mirror::{Importer, ProgressLog};
 use super::notify::Notifier;
 use super::peers::{PeerConnections, look_up_peer};
 use super::settings::{Flags, Layers, Server};
@@ -163,12 +165,18 @@ async fn serve(
         Addresses::of(&listeners, client, &server.client_port_dialects).map_err(|error| {
             Failure::new(Exit::Failure, format!("cannot read the address of an open port: {error}"))
         })?;
+    let source =
+        OptionFuture::from(server.mirror.as_ref().map(|it| it.open())).await.transpose()?;
     let is_member = offline::is_member(&server.node.data_dir);
     let (node, config, security) = tokio::select! {
         opened = Box::pin(open(server, addresses.client)) => opened?,
         () = stop.requested() => return Ok(()),
     };
     stop.certificates.clone_from(&config.security.tls);
+    let log = ProgressLog::default();
+    let progress = |progress| log.write(progress);
+    let importer = source.map(|source| Box::pin(Importer::begin(source, &node, &progress)));
+    let importer = OptionFuture::from(importer).await.transpose()?;
 
     let _audit_file = audit_file::start(server.audit_file.as_deref(), node.admin())?;
     let (begin_drain, drain) = oneshot::channel::<()>();
@@ -203,11 +211,22 @@ async fn serve(
         fatal = node.failed() => return Err(failed(fatal)),
         ended = &mut http => return Err(not_served(ended.map_err(io::Error::other).flatten())),
         Err(failure) = background => Err(failure),
+        Some(failure) = OptionFuture::from(importer.map(|it| Box::pin(it.run()))) => Err(failure),
     };
     tracing::info!(target: LOG_TARGET, "stopping the node");
     announcing.abort_all();
     notifier.stopping();
     drop(begin_drain);
+    stop_in_time(node, http, stop, ended).await
+}
+
+/// Stops the node, and returns `ended` if that succeeds.
+async fn stop_in_time(
+    node: Node,
+    http: JoinHandle<io::Result<()>>,
+    mut stop: Stop,
+    ended: Result<(), Failure>,
+) -> Result<(), Failure> {
     tokio::select! {
         stopped = timeout(STOP_MAX, finish(node, http)) => match stopped {
             Ok(stopped) => {

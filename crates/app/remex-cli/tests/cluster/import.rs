@@ -13,19 +13,24 @@ use serde_json::Value;
 use crate::cluster::{binary, expect_success, prepare, run, run_on, start};
 
 /// An etcd of one member on the loopback interface.
-struct Etcd {
-    address: SocketAddr,
-    process: Process,
+pub(super) struct Etcd {
+    pub(super) address: SocketAddr,
+    /// The cluster id follows from it.
+    pub(super) peer_address: SocketAddr,
+    pub(super) process: Process,
 }
 
 impl Etcd {
-    fn start(folder: &Path, name: &str) -> Self {
-        Self::start_at(folder, name, free_address().unwrap())
+    pub(super) fn start(folder: &Path, name: &str) -> Self {
+        Self::start_at(folder, name, (free_address().unwrap(), free_address().unwrap()))
     }
 
-    fn start_at(folder: &Path, name: &str, address: SocketAddr) -> Self {
-        let (client, peer) =
-            (format!("http://{address}"), format!("http://{}", free_address().unwrap()));
+    pub(super) fn start_at(
+        folder: &Path,
+        name: &str,
+        (address, peer_address): (SocketAddr, SocketAddr),
+    ) -> Self {
+        let (client, peer) = (format!("http://{address}"), format!("http://{peer_address}"));
         let mut command = new_command("etcd");
         command.arg("--data-dir").arg(folder.join(name));
         command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
@@ -33,11 +38,11 @@ impl Etcd {
         command.args(["--initial-cluster", &format!("default={peer}"), "--bcrypt-cost", "4"]);
         let process = Process::launch(command, &Logs::new(folder, name)).unwrap();
         wait::until("etcd starts", || try_etcdctl(address, "get ready").is_ok());
-        Self { address, process }
+        Self { address, peer_address, process }
     }
 }
 
-fn try_etcdctl(address: SocketAddr, line: &str) -> Result<String, String> {
+pub(super) fn try_etcdctl(address: SocketAddr, line: &str) -> Result<String, String> {
     let mut command = new_command("etcdctl");
     command.arg(format!("--endpoints={address}"));
     command.arg(format!("--command-timeout={}s", TEST_TIMEOUT.as_secs()));
@@ -46,19 +51,19 @@ fn try_etcdctl(address: SocketAddr, line: &str) -> Result<String, String> {
     if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
 }
 
-fn etcdctl(address: SocketAddr, line: &str) -> String {
+pub(super) fn etcdctl(address: SocketAddr, line: &str) -> String {
     try_etcdctl(address, line).unwrap()
 }
 
 /// Returns the revision, and all keys under `/` with their metadata. `login` is empty, or options after a space.
-fn contents(address: SocketAddr, login: &str) -> (u64, Value) {
+pub(super) fn contents(address: SocketAddr, login: &str) -> (u64, Value) {
     let text = etcdctl(address, &format!("get / --prefix -w json{login}"));
     let response: Value = serde_json::from_str(&text).unwrap();
     (response["header"]["revision"].as_u64().unwrap(), response["kvs"].clone())
 }
 
 /// Grants a lease, attaches a key to it, and returns its id.
-fn put_leased(address: SocketAddr, key: &str) -> String {
+pub(super) fn put_leased(address: SocketAddr, key: &str) -> String {
     let lease = etcdctl(address, "lease grant 600").split(' ').nth(1).unwrap().to_owned();
     etcdctl(address, &format!("put {key} leased --lease {lease}"));
     lease
@@ -111,6 +116,16 @@ fn snapshot_of_etcd_keeps_keys_leases_and_users() {
 #[test]
 #[ignore = "needs etcd and etcdctl"]
 fn import_follows_etcd_until_the_switch() {
+    follow_until_the_switch(false);
+}
+
+#[test]
+#[ignore = "needs etcd and etcdctl"]
+fn import_follows_etcd_without_a_history_if_the_cluster_is_ahead() {
+    follow_until_the_switch(true);
+}
+
+fn follow_until_the_switch(is_ahead: bool) {
     let cluster = start(1);
     let (folder, node) = (cluster.directory(), &cluster.nodes()[0]);
     let mut etcd = Etcd::start(folder, "etcd");
@@ -119,6 +134,9 @@ fn import_follows_etcd_until_the_switch() {
     etcdctl(source, "put /a 1");
     etcdctl(source, "user add early:word");
     put_leased(remex, "/old");
+    if is_ahead {
+        etcdctl(remex, "put /old 2");
+    }
     let url = format!("http://{source}");
     assert_eq!(run_on(node, &["import", "--from", "etcd", &url]).code, Some(9));
     let mut command = new_command(binary());
@@ -134,7 +152,9 @@ fn import_follows_etcd_until_the_switch() {
     ]);
     let mut import = Process::launch(command, &Logs::new(folder, "import")).unwrap();
     let is_equal = || contents(remex, "").1 == contents(source, "").1;
-    wait::until("the copy", || import.logs().stderr().unwrap().contains("in sync"));
+    let progress = if is_ahead { "without a history" } else { "in sync" };
+    wait::until("the copy", || import.logs().stderr().unwrap().contains(progress));
+    assert_eq!(import.logs().stderr().unwrap().contains("in sync"), !is_ahead);
 
     let second_lease = put_leased(source, "/second");
     etcdctl(source, &format!("lease revoke {first_lease}"));
@@ -147,7 +167,7 @@ fn import_follows_etcd_until_the_switch() {
     // The import misses changes, because etcd restarts and compacts them.
     import.signal(Signal::STOP).unwrap();
     etcd.process.kill().unwrap();
-    let _etcd = Etcd::start_at(folder, "etcd", source);
+    let _etcd = Etcd::start_at(folder, "etcd", (source, etcd.peer_address));
     etcdctl(source, &format!("lease revoke {missed_lease}"));
     for line in ["put /b 1", "del /a", "put /b 2", "put /b 3", "compact 9"] {
         etcdctl(source, line);

@@ -46,6 +46,7 @@ mod long_commands;
 mod lost_quorum;
 mod many_clients;
 mod members;
+mod mirror;
 mod monitoring;
 mod nginx;
 mod openapi;

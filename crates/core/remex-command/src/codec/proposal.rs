@@ -21,7 +21,7 @@
 //! ```text
 //! u8 version = 4
 //! change of the maintenance, which starts with 0, 1 or 2 | u8 3, bytes key to forget | u8 4, change of the backups
-//! | u8 5, range to delete | u8 6, u32 keys in the next step of a queued delete
+//! | u8 5, range to delete | u8 6, u32 keys in the next step of a queued delete | u8 7, change of the mirror
 //! ```
 //!
 //! A node rejects a version or a tag that it does not know, because it could not apply the proposal as the other nodes do.
@@ -32,6 +32,7 @@ use bytes::Bytes;
 
 use crate::auth::RuleChange;
 use crate::backup::BackupWrite;
+use crate::mirror::MirrorWrite;
 use crate::{
     AdminWrite, Condition, DecodeError, Decoder, DeleteStep, Encoder, Guard, Import, Irregular,
     Key, KeyRange, MaintenanceWrite, Op, Origin, Proposal, Replacement, RequestKey, Revision,
@@ -54,6 +55,7 @@ pub(crate) mod tag {
     pub(crate) const BACKUP: u8 = 4;
     pub(crate) const QUEUE_DELETE: u8 = 5;
     pub(crate) const CONTINUE_DELETE: u8 = 6;
+    pub(crate) const MIRROR: u8 = 7;
 }
 
 /// An abort is encoded as a renewal of the lease 0, which never exists. So every release with transactions applies it.
@@ -156,6 +158,10 @@ impl Proposal {
                 encoder.raw(&[SHORT_VERSION, tag::CONTINUE_DELETE]);
                 encoder.u32(*keys_max);
             }
+            Op::Mirror(write) => {
+                encoder.raw(&[SHORT_VERSION, tag::MIRROR]);
+                write.encode(encoder);
+            }
             Op::Irregular(irregular) => self.encode_op(&irregular.op, encoder),
         }
     }
@@ -238,6 +244,9 @@ impl Op {
             }
             (Frame::Short, Some(tag::CONTINUE_DELETE)) => {
                 Self::ContinueDelete { keys_max: skip_tag(decoder)?.u32("keys of the step")? }
+            }
+            (Frame::Short, Some(tag::MIRROR)) => {
+                Self::Mirror(MirrorWrite::decode(skip_tag(decoder)?)?.into())
             }
             (Frame::Short, _) => Self::Maintenance(MaintenanceWrite::decode(decoder)?),
         })

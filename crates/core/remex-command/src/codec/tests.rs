@@ -92,6 +92,18 @@ fn encoding_of_administration_never_changes() {
 }
 
 #[test]
+fn encoding_of_mirrors_never_changes() {
+    use crate::mirror::{Claim, MirrorChange, MirrorWrite, Report, StepKind};
+    let op = |change| Op::Mirror(Box::new(MirrorWrite { importer: 5, number: 6, change }));
+    let claim = Claim { source: "a".into(), is_read_only: true, start: Some(Revision(7)) };
+    check(op(MirrorChange::Claim(claim)), 8, "4 7 =5 =6 0 'a 1 1 =7");
+    let report = Report { cluster_id: 9, synced_age_ms: Some(3), ..Report::default() };
+    check(op(MirrorChange::Report(report)), 8, "4 7 =5 =6 1 =9 =0 1 =3 ' 0");
+    check(op(MirrorChange::Step(StepKind::Gap, Import::default())), 8, "4 7 =5 =6 2 4 =0 0 #0 #0");
+    check(op(MirrorChange::End), 8, "4 7 =5 =6 3");
+}
+
+#[test]
 fn irregular_entries_keep_all_parts() {
     let set = Write::Set { setting: Setting::KeyChars, prefix: Bytes::new(), value: None };
     check(Op::writes(vec![set, delete()]), 3, "3 0 #0 #2 9 0 ' 0 2 'a");

@@ -112,8 +112,13 @@ impl Import {
     /// The highest revision. Later revisions of the store stay below 2^53, so they are exact in JSON.
     pub const REVISION_MAX: Revision = Revision(1 << 52);
 
+    /// Number of revisions that a store skips at the end of an import, because the other store may have used them.
+    #[doc(hidden)]
+    pub const REVISION_MARGIN: u64 = 1_000_000_000;
+
     /// Returns the size of all keys and values.
-    pub(crate) fn data_bytes(&self) -> usize {
+    #[doc(hidden)]
+    pub fn data_bytes(&self) -> usize {
         let bytes = |ImportedChange { key, record, .. }: &ImportedChange| {
             key.bytes().len() + record.as_ref().map_or(0, |it| it.value.bytes.len())
         };
@@ -152,7 +157,8 @@ impl Import {
         Ok(())
     }
 
-    pub(crate) fn encode(&self, encoder: &mut Encoder<'_>) {
+    #[doc(hidden)]
+    pub fn encode(&self, encoder: &mut Encoder<'_>) {
         encoder.u64(self.revision.get());
         encoder.bool(self.is_copy);
         encoder.count(self.leases.len());
@@ -165,7 +171,8 @@ impl Import {
         self.changes.iter().for_each(|change| change.encode(encoder));
     }
 
-    pub(crate) fn decode(decoder: &mut Decoder) -> Result<Self, DecodeError> {
+    #[doc(hidden)]
+    pub fn decode(decoder: &mut Decoder) -> Result<Self, DecodeError> {
         let lease = |decoder: &mut Decoder| {
             Ok(ImportedLease {
                 id: decoder.u64("lease")?,

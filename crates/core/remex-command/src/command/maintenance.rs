@@ -9,7 +9,9 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::sync::Arc;
 
+use crate::mirror::Mirror;
 use crate::{DecodeError, Decoder, Encoder, Error, ErrorCode, NodeId, Revision};
 
 /// Maximum number of alarms. A client can name any member, so the number of members is no limit.
@@ -55,6 +57,9 @@ pub struct Maintenance {
     pub compaction_mark: Option<Revision>,
     /// The alarms that are raised.
     pub alarms: BTreeSet<Alarm>,
+    /// How far the store has followed etcd, while it does. It is not part of the encoding.
+    #[doc(hidden)]
+    pub mirror: Option<Arc<Mirror>>,
 }
 
 impl Maintenance {
@@ -109,6 +114,7 @@ impl Maintenance {
         Ok(Self {
             compaction_mark: decoder.option("compaction mark", Decoder::u64)?.map(Revision),
             alarms: decoder.list(9, "number of alarms", Alarm::decode)?,
+            mirror: None,
         })
     }
 }

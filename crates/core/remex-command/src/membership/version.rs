@@ -13,6 +13,7 @@
 //! | 7 | a user who may write all keys of a lease can renew it |
 //! | 7 | large deletes that the cluster finishes by itself |
 //! | 8 | any text as the name of a user or role; more users, roles and permissions |
+//! | 8 | mirrors of etcd |
 //!
 //! Two nodes use the newest version that both support. The version of a cluster is part of its
 //! [`Membership`](crate::Membership). The first command that needs a newer version raises it, but only if
@@ -66,6 +67,9 @@ impl ClusterVersion {
 
     /// The first version with the names and the numbers of users, roles and permissions that clusters of etcd have.
     pub const WIDE_ACCOUNTS: Self = Self(8);
+
+    /// The first version in which a store records how far it has followed etcd.
+    pub const MIRRORS: Self = Self(8);
 
     /// Returns the first release of Remex that supports this version. Members cannot return to an earlier one.
     pub fn first_release(self) -> &'static str {

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 
 use crate::backup::BackupWrite;
+use crate::mirror::MirrorWrite;
 use crate::{
     Applied, Base, ClusterVersion, Command, Declined, DecodeError, Error, Failure, Guard, Import,
     Key, KeyRange, Limits, MaintenanceWrite, Op, Operation, Origin, Outcome, Proposal, Receipt,
@@ -49,6 +50,7 @@ impl Proposal {
             Op::Settings(_)
             | Op::Maintenance(_)
             | Op::Import(_)
+            | Op::Mirror(_)
             | Op::Forget(_)
             | Op::Backup(_)
             | Op::QueueDelete(_)
@@ -197,6 +199,11 @@ impl ExtendedCommand {
         Self::new(Op::Import(Box::new(import)), request_key)
     }
 
+    #[doc(hidden)]
+    pub fn mirror(write: MirrorWrite) -> Self {
+        Self::new(Op::Mirror(Box::new(write)), None)
+    }
+
     /// Creates an [`Update`] that writes a value if the key has the state `base`.
     pub fn update(
         request_key: Option<RequestKey>,
@@ -256,6 +263,7 @@ impl ExtendedCommand {
             self.op(),
             Op::Maintenance(_)
                 | Op::Import(_)
+                | Op::Mirror(_)
                 | Op::Forget(_)
                 | Op::Backup(_)
                 | Op::ContinueDelete { .. }

@@ -17,7 +17,7 @@ use super::retry::RequestId;
 use super::stop::Stop;
 use super::transaction::Reads;
 use super::write::{RevisionWriter, Writes};
-use super::{audit, auth, condition, import, quota, retry};
+use super::{audit, auth, condition, import, mirror, quota, retry};
 use crate::layers::Fetched;
 use crate::read::Change;
 use crate::state::State;
@@ -29,7 +29,7 @@ pub(super) struct Attempt<'a, E> {
     pub(super) state: &'a mut State<E>,
     pub(super) identity: Identity,
     pub(super) sender: Sender<'a>,
-    changes: &'a mut Vec<Change>,
+    pub(super) changes: &'a mut Vec<Change>,
     /// Number of `changes` that the audit log has seen.
     audited: usize,
     request_key: Option<RequestKey>,
@@ -57,6 +57,7 @@ impl<E: Engine> Attempt<'_, E> {
         execute: impl FnOnce(&mut Attempt<'_, E>, Op) -> Result<Applied, Stop>,
     ) -> Result<Receipt, Stop> {
         let identity = auth::authorize(&proposal, &state.tables, &state.layers)?;
+        mirror::check_writable(&proposal.op, &state.tables)?;
         let Proposal { origin, request_key, op } = proposal;
         let sender = Sender { origin: origin.as_deref(), user: identity.user };
         let records = sender.describe(&op, &state.tables);

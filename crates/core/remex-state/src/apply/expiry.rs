@@ -1,6 +1,7 @@
 //! Ends the leases whose time has passed. The limits in this file are part of the log format.
 
 use remex_engine::Engine;
+use remex_model::SESSION_ID_MIN;
 
 use super::lease::deletes_in_steps;
 use super::work::{LEASED_KEY_BYTES, leased_bytes};
@@ -24,6 +25,11 @@ pub(super) fn end_leases(
     let mut total_bytes = 0;
     for _ in 0..ENDED_PER_BATCH {
         let Some(lease) = state.tables.leases.ended() else { break };
+        // Only etcd decides when the leases of its mirror end.
+        if lease < SESSION_ID_MIN && state.tables.mirror.active().is_some() {
+            state.tables.leases.renew(lease, &mut state.tables.meta.digest);
+            continue;
+        }
         let mut fetched = Fetched::new();
         let bytes = fetch_expired(state, lease, &mut fetched)?;
         if bytes > EXPIRED_BYTES_PER_BATCH {

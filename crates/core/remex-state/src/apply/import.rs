@@ -89,7 +89,7 @@ fn skip_until(tables: &mut Tables, next: Revision) {
 }
 
 /// Writes records with their own revisions. `revision` becomes the revision of the store, and the only readable one.
-fn overwrite(
+pub(super) fn overwrite(
     state: &mut State<impl Engine>,
     revision: Revision,
     imported: &[ImportedChange],

@@ -10,7 +10,7 @@
 //!
 //! Each proposal takes these steps, and writes nothing before the last one:
 //!
-//! 1. `auth` checks its footprint against the permissions.
+//! 1. `auth` checks its footprint against the permissions, and `mirror` whether the store is read-only.
 //! 2. [`apply_op`] selects the code for its operation.
 //! 3. `attempt` answers a retry with the stored result, and checks the conditions.
 //! 4. `plan` selects the branches of transactions, and `quota` checks their effect.
@@ -27,6 +27,7 @@ mod expiry;
 mod forecast;
 mod import;
 mod lease;
+mod mirror;
 mod plan;
 mod queued_delete;
 mod quota;
@@ -108,6 +109,7 @@ fn apply_op<E: Engine>(attempt: &mut Attempt<'_, E>, op: Op) -> Result<Applied, 
         Op::Admin(write) => attempt.change_once(|it| admin::write(it, &write)),
         Op::Maintenance(write) => admin::maintain(attempt, write),
         Op::Import(step) => attempt.import(&step),
+        Op::Mirror(write) => mirror::write(attempt, *write),
         Op::Forget(key) => admin::forget(attempt, &key),
         Op::Backup(write) => admin::change_backups(attempt, &write),
         Op::Irregular(it) => {
@@ -269,6 +271,7 @@ impl<E: Engine> State<E> {
         let reads = if is_own { Reads::new() } else { Reads::skipped() };
         let updated = updated_key(&proposal.op);
         let result = Attempt::run(self, proposal, request, reads, &mut entry.changes, apply_op);
+        mirror::end_after_other_write(&mut self.tables);
         let meta = &mut self.tables.meta;
         let receipt = match result {
             Ok(receipt) => receipt,

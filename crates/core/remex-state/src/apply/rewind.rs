@@ -46,6 +46,8 @@ impl<E: Engine> State<E> {
     /// # Panics
     /// Panics if `next` is not after the revision of the store, or if a flush is running.
     pub fn skip_revisions(&mut self, next: Revision) -> Result<(), Fatal> {
+        // The revisions of etcd are now in the past, so a mirror could not continue.
+        super::mirror::end(&mut self.tables);
         self.tables.add_revision_gap(next);
         // Releases with a lower cluster version cannot read the table of the audit log.
         if self.tables.meta.membership.version() >= ClusterVersion::LEASES {

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use remex_engine::Engine;
 use remex_model::{
-    Key, KeyRange, Operation, OperationResult, Record, Revision, SettingChange, Value, Write,
-    WriteResult,
+    ImportedChange, Key, KeyRange, Operation, OperationResult, Record, Revision, SettingChange,
+    Value, Write, WriteResult,
 };
 
 use super::lease::RevokeStep;
@@ -248,6 +248,27 @@ impl<'a, E: Engine> RevisionWriter<'a, E> {
         let StoredRecord { create_revision, version, .. } = record;
         self.add_change(key, &effect, Some(record));
         Ok(WriteResult::Put { create_revision, version, previous: self.returned(effect.previous) })
+    }
+
+    /// Repeats a change of another store, with the creation and the version that the key has there.
+    pub(super) fn repeat(&mut self, change: &ImportedChange) -> Result<(), Fatal> {
+        let key = change.key.clone();
+        let Some(Record { create_revision, version, lease, value, .. }) = change.record.clone()
+        else {
+            return self.delete(key.bytes().clone(), None).map(drop);
+        };
+        let record = StoredRecord {
+            create_revision,
+            mod_revision: self.revision,
+            version,
+            lease,
+            owner: 0,
+            time_ms: self.state.time_ms(),
+            value,
+        };
+        let (effect, record) = self.state.layers.put(key.bytes(), &mut self.fetched, |_| record)?;
+        self.add_change(key, &effect, Some(record));
+        Ok(())
     }
 
     /// Deletes a key and returns its record. `stored` is the record in the layers below the active

@@ -24,6 +24,8 @@
 //! 0d                                   maintenance: the compaction mark and the alarms
 //! 0e                                   backups: the schedule and the recent jobs
 //! 0f                                   deletes: the queue of large deletes, see `deletes`
+//! 10                                   mirror: how far the store has followed etcd, see `mirror`
+//! 10 u64 number                        mirror: a part of the next revision
 //! ```
 //!
 //! Integers in keys are big-endian, so that they are ordered by value.
@@ -59,6 +61,7 @@ pub(crate) const AUDIT: u8 = 12;
 pub(crate) const MAINTENANCE: u8 = 13;
 pub(crate) const BACKUPS: u8 = 14;
 pub(crate) const DELETES: u8 = 15;
+pub(crate) const MIRROR: u8 = 16;
 
 /// No row of the engine before this key expires.
 pub const FIRST_EXPIRING_ROW: &[u8] = &[HISTORY];

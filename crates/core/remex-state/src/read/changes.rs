@@ -52,7 +52,7 @@ pub struct ChangedKeys {
 }
 
 impl ChangedKeys {
-    /// Finds the page after a revision. `newest` is the revision of the store.
+    /// Finds the page after a revision. It has no revision after `newest`.
     pub(super) fn find(
         log: &ChangeLog<'_, impl Engine>,
         ranges: &[KeyRange],
@@ -61,6 +61,7 @@ impl ChangedKeys {
         changes_max: usize,
     ) -> Result<Self, Fatal> {
         let mut lines = log.lines(after, changes_max)?;
+        lines.truncate(lines.partition_point(|line| line.revision <= newest));
         let mut through = lines.last().map_or(after, |line| line.revision);
         if lines.len() < changes_max {
             through = through.max(newest);

@@ -100,13 +100,8 @@ impl<E: Engine> State<E> {
         changes_max: usize,
     ) -> Result<ChangedKeys, ReadError> {
         self.check_changes_in(ranges, after)?;
-        Ok(ChangedKeys::find(
-            &ChangeLog(&self.layers),
-            ranges,
-            after,
-            self.revision(),
-            changes_max,
-        )?)
+        let last = self.tables.timeline().end_of_changes(after)?;
+        Ok(ChangedKeys::find(&ChangeLog(&self.layers), ranges, after, last, changes_max)?)
     }
 
     /// Returns the changed keys of a revision if it is the oldest readable one of these ranges. Their previous records are

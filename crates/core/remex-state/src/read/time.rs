@@ -83,6 +83,7 @@ fn next_timed<E: Engine, S: Deref<Target = State<E>>>(
     last: Revision,
 ) -> Result<Option<(Revision, u64)>, Fatal> {
     let first = state().tables.meta.history.end_of_gap(first).unwrap_or(first);
+    let first = state().tables.mirror.gap_at(first).map_or(first, |gap| gap.next);
     let mut offset = 0;
     while first.get() + offset <= last.get() {
         let revision = Revision(first.get() + offset);

@@ -16,7 +16,7 @@ use crate::tables::requests::StoredRequest;
 use crate::tables::sessions::Sessions;
 use crate::tables::usage::Usage;
 use crate::tables::{
-    audit, backups, change_log, deletes, lease_keys, maintenance, rules, settings,
+    audit, backups, change_log, deletes, lease_keys, maintenance, mirror, rules, settings,
 };
 
 /// Length limit for the row keys of an engine, in bytes.
@@ -151,6 +151,17 @@ fn content(header: &Header, key: &Bytes, value: &Bytes) -> Result<Option<u64>, D
         Some(&rows::RULES) => {
             rules::read_row(&mut Rules::default(), key, value.clone()).map_err(undecodable)?;
         }
+        _ => return administration_row(header, key, value).map(|()| None),
+    }
+    Ok(None)
+}
+
+/// Checks a row of the tables for the administration.
+fn administration_row(header: &Header, key: &Bytes, value: &Bytes) -> Result<(), Damage> {
+    let known = |table, revision: Revision| {
+        if revision <= header.revision { Ok(()) } else { Err(Damage::Future(table)) }
+    };
+    match key.first() {
         Some(&rows::QUOTAS) if key.len() == 1 => {
             drop(Usage::decode(value.clone()).map_err(undecodable)?)
         }
@@ -166,9 +177,12 @@ fn content(header: &Header, key: &Bytes, value: &Bytes) -> Result<Option<u64>, D
             let queue = deletes::decode(value.clone()).map_err(undecodable)?;
             queue.iter().try_for_each(|delete| known("deletes", delete.through))?;
         }
+        Some(&rows::MIRROR) => {
+            known("mirror", mirror::check_row(key, value.clone()).map_err(undecodable)?)?;
+        }
         table => return Err(Damage::Table(table.copied().unwrap_or_default())),
     }
-    Ok(None)
+    Ok(())
 }
 
 /// Converts a decoding error to damage of the snapshot.

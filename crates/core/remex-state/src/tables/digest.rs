@@ -111,6 +111,12 @@ impl Digest {
         self.bytes(row);
     }
 
+    /// Adds the changed record of a mirror.
+    pub(crate) fn mirror(&mut self, row: &[u8]) {
+        self.numbers([17, 0, 0, 0, 0, 0, 0, 0]);
+        self.bytes(row);
+    }
+
     /// Adds a command that was impossible.
     pub(crate) fn failure(&mut self, revision: Revision) {
         self.numbers([8, revision.get(), 0, 0, 0, 0, 0, 0]);

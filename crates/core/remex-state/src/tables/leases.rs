@@ -145,6 +145,14 @@ impl Leases {
         Some(renewed)
     }
 
+    /// Starts the time to live of all leases again, except for client sessions.
+    pub(crate) fn renew_all(&mut self, digest: &mut Digest) {
+        let ids: Vec<u64> = self.after(0).map(|it| it.lease).collect();
+        for id in ids {
+            self.renew(id, digest);
+        }
+    }
+
     /// Ends a lease that still has keys. Its next step is due after `pause_ms`.
     pub(crate) fn leave_unfinished(
         &mut self,
@@ -307,6 +315,10 @@ impl Leases {
 
     pub(crate) fn has_remaining_keys(&self, lease: u64) -> bool {
         self.get(lease).is_some_and(|lease| lease.stage != Stage::Live)
+    }
+
+    pub(crate) fn has_unfinished(&self) -> bool {
+        !self.unfinished.is_empty()
     }
 
     pub(crate) fn next_unfinished(&self) -> Option<u64> {

@@ -4,6 +4,7 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use bytes::Bytes;
 use remex_engine::Engine;
+use remex_model::mirror::{Mirror, Mode};
 use remex_model::{Error, Maintenance, MaintenanceWrite, Revision};
 
 use super::meta::Meta;
@@ -44,6 +45,13 @@ impl MaintenanceView {
 
     pub(crate) fn set_sizes(&self, live_bytes: u64, history_bytes: u64) {
         self.write().sizes = Some((live_bytes, history_bytes));
+    }
+
+    /// Shows the record of a running mirror, without the gaps that have left the history.
+    pub(super) fn set_mirror(&self, mirror: &Mirror, meta: &Meta) {
+        let mut shown = mirror.clone();
+        shown.gaps.retain(|gap| gap.next > meta.history.oldest());
+        self.write().replicated.mirror = (shown.mode != Mode::Ended).then(|| Arc::new(shown));
     }
 
     pub(crate) fn raise_own_mark(&self, mark: Revision) {

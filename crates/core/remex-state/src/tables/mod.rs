@@ -18,6 +18,7 @@ pub(crate) mod lease_keys;
 pub(crate) mod leases;
 pub(crate) mod maintenance;
 pub(crate) mod meta;
+pub(crate) mod mirror;
 pub(crate) mod requests;
 pub(crate) mod rules;
 pub(crate) mod sessions;
@@ -45,6 +46,7 @@ use self::forgotten::StoredForgotten;
 use self::leases::Leases;
 use self::maintenance::StoredMaintenance;
 use self::meta::Meta;
+use self::mirror::StoredMirror;
 use self::requests::Requests;
 use self::rules::StoredRules;
 use self::sessions::Sessions;
@@ -74,6 +76,7 @@ pub(crate) struct Tables {
     pub(crate) usage: Usage,
     pub(crate) audit: AuditIndex,
     pub(crate) maintenance: StoredMaintenance,
+    pub(crate) mirror: StoredMirror,
     pub(crate) backups: StoredBackups,
     pub(crate) deletes: Deletes,
     pub(crate) forgotten: StoredForgotten,
@@ -90,6 +93,8 @@ impl Tables {
         let Options { request_keys_max, request_bytes_max, .. } = *options;
         let (quotas, usage) = Usage::read(engine)?;
         let settings = StoredSettings::read(engine, options.space.expendable, meta.revision)?;
+        let maintenance = StoredMaintenance::read(engine)?;
+        let mirror = StoredMirror::read(engine, maintenance.current.clone(), &meta)?;
         let mut tables = Self {
             requests: Requests::read(engine, request_keys_max, request_bytes_max, meta.requests)?,
             count_index: Mutex::new(CountIndex::new(meta.revision, options)),
@@ -100,7 +105,8 @@ impl Tables {
             rules: StoredRules::read(engine)?,
             usage,
             audit: AuditIndex::read(engine)?,
-            maintenance: StoredMaintenance::read(engine)?,
+            mirror,
+            maintenance,
             backups: StoredBackups::read(engine)?,
             deletes: Deletes::read(engine)?,
             forgotten: StoredForgotten::read(engine)?,
@@ -118,8 +124,8 @@ impl Tables {
     }
 
     pub(crate) fn timeline(&self) -> Timeline<'_> {
-        let Self { meta, settings, forgotten, space, .. } = self;
-        Timeline { meta, settings, forgotten: &forgotten.current, space }
+        let Self { meta, settings, forgotten, space, mirror, .. } = self;
+        Timeline { meta, settings, forgotten: &forgotten.current, space, mirror }
     }
 
     pub(crate) fn lock_count_index(&self) -> MutexGuard<'_, CountIndex> {

@@ -3,6 +3,8 @@
 //! A cluster that is created from a snapshot skips the revisions that the former cluster may have used after the
 //! snapshot. The revision after such a gap has no changes, so it has the same keys as the revision before the gap. An
 //! import skips the revisions that its source may have used in the same way.
+//!
+//! A mirror has gaps of another kind: etcd has changed keys in them, so no watch may cross one.
 
 use std::cmp::Ordering;
 
@@ -11,6 +13,7 @@ use remex_model::{HistoryEnd, Key, KeyRange, List, Revision, SettingId};
 
 use super::forgotten::Forgotten;
 use super::meta::Meta;
+use super::mirror::StoredMirror;
 use super::settings::StoredSettings;
 use super::space::Space;
 use crate::error::ReadError;
@@ -26,6 +29,7 @@ pub(crate) struct Timeline<'a> {
     pub(super) settings: &'a StoredSettings,
     pub(super) forgotten: &'a Forgotten,
     pub(super) space: &'a Space,
+    pub(super) mirror: &'a StoredMirror,
 }
 
 impl Timeline<'_> {
@@ -148,9 +152,21 @@ impl Timeline<'_> {
 
     /// Checks that a revision is not in a gap.
     pub(crate) fn check_not_skipped(&self, revision: Revision) -> Result<(), ReadError> {
+        if let Some(gap) = self.mirror.gap_at(revision) {
+            return Err(ReadError::NotMirrored(gap));
+        }
         match self.meta.history.end_of_gap(revision) {
             Some(next) => Err(ReadError::RolledBack { revision, next }),
             None => Ok(()),
+        }
+    }
+
+    /// Returns the last revision up to which the store has all changes after a revision.
+    pub(crate) fn end_of_changes(&self, after: Revision) -> Result<Revision, ReadError> {
+        match self.mirror.current.gaps_after(after).first() {
+            None => Ok(self.meta.revision),
+            Some(gap) if after < gap.last => Ok(gap.last),
+            Some(gap) => Err(ReadError::NotMirrored(*gap)),
         }
     }
 

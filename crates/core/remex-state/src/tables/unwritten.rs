@@ -11,6 +11,7 @@ use super::droppable::Droppable;
 use super::forgotten::Forgotten;
 use super::lease::LeaseRows;
 use super::meta::Meta;
+use super::mirror::MirrorRows;
 use super::requests::RequestRows;
 use super::rules::StoredRules;
 use super::sessions::SessionRows;
@@ -36,6 +37,7 @@ pub(crate) struct Unwritten {
     maintenance: Option<Vec<u8>>,
     backups: Option<Vec<u8>>,
     deletes: Option<Vec<u8>>,
+    mirror: MirrorRows,
     prefix_limits: PrefixLimits,
     forgotten: Arc<Forgotten>,
     has_erasure: bool,
@@ -58,6 +60,7 @@ impl Unwritten {
             maintenance: tables.maintenance.unwritten.take(),
             backups: tables.backups.unwritten.take(),
             deletes: tables.deletes.unwritten.take(),
+            mirror: tables.mirror.take_unwritten(),
             prefix_limits: tables.settings.limits(),
             forgotten: Arc::clone(&tables.forgotten.current),
             has_erasure: std::mem::take(&mut tables.forgotten.is_unwritten),
@@ -83,7 +86,8 @@ impl Unwritten {
         self.audit.fill(buffer, sink)?;
         self.maintenance.iter().try_for_each(|row| sink.put(&[rows::MAINTENANCE], row))?;
         self.backups.iter().try_for_each(|row| sink.put(&[rows::BACKUPS], row))?;
-        self.deletes.iter().try_for_each(|row| sink.put(&[rows::DELETES], row))
+        self.deletes.iter().try_for_each(|row| sink.put(&[rows::DELETES], row))?;
+        self.mirror.fill(sink)
     }
 
     /// Writes the tables `current` and `history`.

@@ -18,6 +18,7 @@ mod large_leases;
 mod listing;
 mod maintenance;
 mod membership;
+mod mirror;
 mod model;
 mod past;
 mod queued_deletes;

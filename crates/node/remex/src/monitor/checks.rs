@@ -20,10 +20,11 @@ pub(super) enum Check {
     Exposure,
     Backups,
     Clients,
+    Mirror,
 }
 
 impl Check {
-    pub(super) const ALL: [Self; 10] = [
+    pub(super) const ALL: [Self; 11] = [
         Self::Quorum,
         Self::DiskSpeed,
         Self::DiskSpace,
@@ -34,6 +35,7 @@ impl Check {
         Self::Exposure,
         Self::Backups,
         Self::Clients,
+        Self::Mirror,
     ];
 
     /// Returns the name in the API, and what the check expects.
@@ -49,6 +51,7 @@ impl Check {
             Self::Exposure => ("exposure", "ports beyond loopback need TLS and credentials"),
             Self::Backups => ("backups", "the backups of the schedule succeed in time"),
             Self::Clients => ("clients", "no alarm, quota or limit refuses clients"),
+            Self::Mirror => ("mirror", "the mirror follows etcd"),
         }
     }
 
@@ -66,6 +69,7 @@ impl Check {
             Self::Versions,
             Self::History,
             Self::Clients,
+            Self::Mirror,
         ];
         public.iter().any(|check| check.name() == name)
     }

@@ -11,7 +11,7 @@ use super::checks::{
 };
 use super::members::{Sources, is_absent};
 use super::observation::Examination;
-use super::{Monitor, backups};
+use super::{Monitor, backups, mirror};
 use crate::peers::no_leader::has_no_leader_for_long;
 use crate::requests::context::NodeContext;
 
@@ -43,7 +43,7 @@ pub(super) fn examine(
         clocks.extend(source.map(|it| (member, it.clock_offset_ms, it.clock_error_ms)));
         for (check, result) in Check::ALL.into_iter().zip(&mut examination.checks) {
             let reason = match (check, report) {
-                (Check::Quorum, _) => None,
+                (Check::Quorum | Check::Mirror, _) => None,
                 _ if is_absent => Some("is down"),
                 (Check::Versions, _) => member.version.is_none().then_some("has not connected"),
                 (_, None) if is_asked => Some("does not respond"),
@@ -65,6 +65,10 @@ pub(super) fn examine(
     examination.reported.extend(backups::of_cluster(monitor));
     if monitor.backups.known().schedule.is_none() {
         examination.checks.retain(|check| check.name != Check::Backups.name());
+    }
+    match mirror::findings(node) {
+        Some(findings) => examination.public.extend(findings),
+        None => examination.checks.retain(|check| check.name != Check::Mirror.name()),
     }
     let public = &mut examination.public;
     public.extend(problems.iter().filter_map(|problem| of_problem(problem, view)));

@@ -11,7 +11,7 @@ use remex_engine::Engine;
 use remex_model::backup::{BackupAdmin, Health, Job};
 use remex_model::{LogTime, Metric, MetricKind, MetricValue, NodeId, Series, VERSION};
 
-use super::{Monitor, etcd_metrics, refusals};
+use super::{Monitor, etcd_metrics, mirror, refusals};
 use crate::config::commit::program_commit;
 use crate::replica::handle::ReplicaHandle;
 use crate::requests::context::NodeContext;
@@ -61,6 +61,7 @@ pub(crate) fn collect(monitor: &Monitor) -> Vec<Metric> {
     ));
     push_expiry(node_context, &mut metrics);
     push_backups(monitor, node_context.requests.clock.now(), &mut metrics);
+    metrics.extend(mirror::metrics(node_context));
     metrics.push(refusals::metric(monitor));
     metrics.push(node_context.membership.refused_connections.metric(
         "remex_peer_refused_connections_total",

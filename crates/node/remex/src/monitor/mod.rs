@@ -20,6 +20,7 @@ mod findings;
 mod local;
 mod members;
 pub(crate) mod metrics;
+mod mirror;
 mod observation;
 pub(crate) mod observer;
 pub(crate) mod readiness;

@@ -170,7 +170,9 @@ impl ReplicaHandle {
         read.map_err(|error| match error {
             ReadError::Compacted { end, .. } => ChangesError::Compacted(end),
             ReadError::Forgotten { key, oldest } => ChangesError::Forgotten { key, oldest },
-            ReadError::RolledBack { .. } => ChangesError::RolledBack(self.cannot_read(&error)),
+            ReadError::RolledBack { .. } | ReadError::NotMirrored(_) => {
+                ChangesError::RolledBack(self.cannot_read(&error))
+            }
             error @ (ReadError::Future { .. } | ReadError::Stopped | ReadError::Fatal(_)) => {
                 drop(self.cannot_read(&error));
                 ChangesError::GenerationEnded
@@ -358,6 +360,7 @@ impl ReplicaHandle {
         match error {
             ReadError::Compacted { oldest, end } => too_old(*oldest, &retention_hint(end)),
             ReadError::Forgotten { oldest, .. } => too_old(*oldest, ""),
+            ReadError::NotMirrored(gap) => too_old(gap.next, ""),
             ReadError::RolledBack { next, .. } => {
                 Error::new(ErrorCode::Compacted, error.to_string())
                     .hint("read the keys again without a revision, and continue from that read")

@@ -233,6 +233,8 @@ fn other_rows(own_peer_url: &str) -> Vec<Row> {
         .failing(),
         row!(IMPORT, Root, ImportRequest { changes: bytes("damaged"), ..Default::default() })
             .failing(),
+        row!(MIRROR, Root),
+        row!(MIRROR_KEYS, Root),
         row!(HEALTH_CHECK, Nothing),
         row!(HEALTH_WATCH, Nothing),
         row!(

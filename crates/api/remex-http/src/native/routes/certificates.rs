@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::backups::{self, BackupSummaryBody};
 use super::body;
 use super::finding::FindingBody;
+use super::mirror::{self, MirrorBody};
 use crate::admin::within;
 use crate::native::precondition;
 use crate::native::query::Query;
@@ -69,7 +70,7 @@ struct ExpiryBody {
     days_left: i64,
 }
 
-/// A response with the expiry of the certificates of this node, if the node has TLS, and with the state of the backups.
+/// A response with the expiry of the certificates of this node, if the node has TLS, and with the state of the backups and of a mirror.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema), schema(as = ClusterState))]
 pub(super) struct WithExtras<T> {
@@ -79,6 +80,8 @@ pub(super) struct WithExtras<T> {
     certificate: Option<ExpiryBody>,
     #[serde(skip_serializing_if = "Option::is_none")]
     backup: Option<BackupSummaryBody>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    mirror: Option<MirrorBody>,
     /// Why the responding node refuses clients. Events have these among their findings instead.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) refusals: Vec<FindingBody>,
@@ -91,7 +94,13 @@ pub(super) fn with_extras<T>(shared: &NativeState, body: T) -> WithExtras<T> {
         ca_expires: time(expiry.ca_s),
         days_left: remex_tls::days_until(expiry.node_s.min(expiry.ca_s)),
     });
-    WithExtras { body, certificate, backup: backups::summary(shared), refusals: Vec::new() }
+    WithExtras {
+        body,
+        certificate,
+        backup: backups::summary(shared),
+        mirror: mirror::summary(shared),
+        refusals: Vec::new(),
+    }
 }
 
 fn time(time_s: i64) -> String {

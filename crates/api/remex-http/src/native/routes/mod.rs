@@ -32,6 +32,7 @@ mod leases;
 mod locks;
 mod long_poll;
 mod members;
+mod mirror;
 mod monitor;
 mod node;
 mod openapi;

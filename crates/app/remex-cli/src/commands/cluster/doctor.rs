@@ -6,6 +6,7 @@ use clap::Args;
 use futures_util::future::join_all;
 use remex_client::{Call, CheckResult, Client, Code, Diagnosis, Endpoint, Error, Finding};
 
+use super::status::mirror::MirrorStatus;
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::{Exit, Failure};
@@ -72,7 +73,11 @@ async fn diagnose(globals: &Globals) -> Result<Diagnosis, Failure> {
             Err(error) => Err(error),
         };
         match response {
-            Ok(response) => return Ok(response.json()?),
+            Ok(response) => {
+                let mut diagnosis = response.json()?;
+                add_mirror_lag(&mut diagnosis, &session.elsewhere(endpoint)?).await;
+                return Ok(diagnosis);
+            }
             Err(error) if is_silence(&error) => silent.push(no_response(&endpoint, &error)),
             Err(error) => refusal = refusal.or(Some(refused(&endpoint, error, globals))),
         }
@@ -84,6 +89,15 @@ async fn diagnose(globals: &Globals) -> Result<Diagnosis, Failure> {
     let mut diagnosis = Diagnosis::default();
     (diagnosis.findings, diagnosis.checks) = (silent, vec![connection, others]);
     refusal.map_or(Ok(diagnosis), Err)
+}
+
+/// Only a finding has the lag of a mirror, so a check without one gets it from the status.
+async fn add_mirror_lag(diagnosis: &mut Diagnosis, session: &Session<'_>) {
+    let Some(check) = diagnosis.checks.iter_mut().find(|it| it.name == "mirror") else { return };
+    let response = session.send_within(&Call::read("/v1/cluster"), CONTACT_TIMEOUT).await;
+    if let Some(mirror) = response.ok().as_ref().and_then(MirrorStatus::read) {
+        check.expects = format!("{}: {}", check.expects, mirror.describe_lag());
+    }
 }
 
 fn is_silence(error: &Error) -> bool {
@@ -124,8 +138,8 @@ fn for_this_cluster(fix: &str, globals: &Globals) -> String {
     let contacts_cluster = |command: &&str| {
         let name = command.split(' ').next().unwrap_or_default();
         [
-            "auth", "backup", "cluster", "health", "lease", "quota", "settings", "status", "top",
-            "tree",
+            "auth", "backup", "cluster", "health", "import", "lease", "quota", "settings",
+            "status", "top", "tree",
         ]
         .contains(&name)
             && !command.ends_with("--help")

@@ -39,6 +39,7 @@ Examples:
   remex serve --name n4 --listen 10.0.0.4:7480 --peer-listen 10.0.0.4:7481 \\
       --join http://10.0.0.1:7480
   remex serve --name n1 --cluster-file cluster.json
+  remex serve --data-dir remex-mirror --mirror http://127.0.0.1:2379
   remex serve --dialect tailfeather --dialect raftexample=127.0.0.1:12380
   remex serve --wait --log-format json --log-level info,remex_http=debug
   REMEX_MAX_VALUE_BYTES=64KiB remex serve --config remex.toml")]

@@ -222,6 +222,37 @@ settings! {
     )
     .details("See [the audit log](../how-to/audit.md#write-the-log-to-a-file)");
 
+    MIRROR: List<String> = Setting::new(
+        Group::Mirror, "mirror", List("URLS", texts::etcd_urls),
+        "Be a read-only copy of the etcd at these client URLs, with a history of its changes",
+    )
+    .details("See [Mirror a running etcd](../how-to/import-from-etcd.md#mirror-a-running-etcd)");
+
+    SOURCE_CACERT: Text<PathBuf> = Setting::new(
+        Group::Mirror, "source-cacert", FILE,
+        "With --mirror: certificates of the CAs of etcd",
+    );
+
+    SOURCE_CERT: Text<PathBuf> = Setting::new(
+        Group::Mirror, "source-cert", FILE,
+        "With --mirror: client certificate for etcd",
+    );
+
+    SOURCE_KEY: Text<PathBuf> = Setting::new(
+        Group::Mirror, "source-key", FILE,
+        "With --source-cert: its private key",
+    );
+
+    SOURCE_USER: Text<String> = Setting::new(
+        Group::Mirror, "source-user", Text("NAME", |text| Ok(text.to_owned())),
+        "With --mirror: user of etcd that may read all keys",
+    );
+
+    SOURCE_PASSWORD_FILE: Text<PathBuf> = Setting::new(
+        Group::Mirror, "source-password-file", FILE,
+        "With --source-user: file with its password",
+    );
+
     MAX_KEY_CHARS: Count = Setting::new(
         Group::Limits, SettingId::KEY_CHARS.name(), Count(SettingId::KEY_CHARS.range()),
         "Maximum length of a key, in characters; at most {max}",

@@ -13,6 +13,8 @@ use super::security::SecuritySettings;
 use super::{definitions as setting, ports};
 use crate::server::etcd::{ClientAddress, EtcdSettings};
 use crate::server::logs::{LogFilter, LogFormat};
+use crate::server::mirror::MirrorSettings;
+use crate::server::mirror::source::SourceOptions;
 use crate::terminal::exit::Failure;
 
 /// The settings of a server.
@@ -35,6 +37,7 @@ pub(crate) struct Server {
     /// Nodes in the `--join` list that are given by their URL for clients instead of their peer address.
     pub(crate) join_urls: Vec<Endpoint>,
     pub(crate) security: SecuritySettings,
+    pub(crate) mirror: Option<MirrorSettings>,
     pub(crate) audit_file: Option<PathBuf>,
     pub(crate) request_timeout_ms: u64,
     pub(crate) log_format: LogFormat,
@@ -90,6 +93,7 @@ impl Server {
             node,
             join_urls,
             security,
+            mirror: mirror(layers)?,
             audit_file: layers.optional(&setting::AUDIT_FILE)?,
             request_timeout_ms: layers.value(&setting::REQUEST_TIMEOUT)?,
             log_format: layers.value(&setting::LOG_FORMAT)?,
@@ -113,6 +117,35 @@ impl Server {
         self.security.options.refuses_removed_members = true;
         self.etcd = Some(etcd);
     }
+}
+
+fn mirror(layers: &Layers) -> Result<Option<MirrorSettings>, Failure> {
+    use setting::{
+        MIRROR, SOURCE_CACERT, SOURCE_CERT, SOURCE_KEY, SOURCE_PASSWORD_FILE, SOURCE_USER,
+    };
+    for (given, needed) in [
+        (SOURCE_CACERT.name, MIRROR.name),
+        (SOURCE_CERT.name, MIRROR.name),
+        (SOURCE_USER.name, MIRROR.name),
+        (SOURCE_CERT.name, SOURCE_KEY.name),
+        (SOURCE_KEY.name, SOURCE_CERT.name),
+        (SOURCE_USER.name, SOURCE_PASSWORD_FILE.name),
+        (SOURCE_PASSWORD_FILE.name, SOURCE_USER.name),
+    ] {
+        if layers.is_given(given) && !layers.is_given(needed) {
+            return Err(Failure::usage(format!("--{given} needs --{needed}"))
+                .remedy(format!("add --{needed}, or leave --{given} out")));
+        }
+    }
+    let password_file = layers.optional(&SOURCE_PASSWORD_FILE)?;
+    let access = SourceOptions {
+        source_cacert: layers.optional(&SOURCE_CACERT)?,
+        source_cert: layers.optional(&SOURCE_CERT)?,
+        source_key: layers.optional(&SOURCE_KEY)?,
+        source_user: layers.optional(&SOURCE_USER)?,
+        source_password_file: password_file.map(|path| path.display().to_string()),
+    };
+    Ok(layers.optional(&MIRROR)?.map(|urls| MirrorSettings { urls, access }))
 }
 
 /// Returns the address for the other nodes. With a single port, that is the address for clients.
@@ -364,6 +397,9 @@ mod tests {
             (&[("advertise", "http://0.0.0.0:7480")], "connect to"),
             (&[("join", "http://")], "is not an endpoint"),
             (&[("join", "a:1"), ("wait", "true")], "use one of them"),
+            (&[("mirror", "ftp://a")], "--mirror"),
+            (&[("source-cacert", "ca.crt")], "--source-cacert needs --mirror"),
+            (&[("mirror", "http://a:1"), ("source-user", "b")], "needs --source-password-file"),
             (&[("wait", "perhaps")], "true or false"),
             (&[("wait-after-removal", "true")], "requires --wait"),
             (&[("name", "a b")], "letters"),

@@ -8,6 +8,7 @@ pub(super) enum Group {
     Node,
     Cluster,
     Security,
+    Mirror,
     Limits,
     Tuning,
     /// Neither the help nor the reference lists these settings. Only tests change them, to need less data.
@@ -20,6 +21,7 @@ impl Group {
             Self::Node => "Node",
             Self::Cluster => "Cluster",
             Self::Security => "Security",
+            Self::Mirror => "Mirror of etcd",
             Self::Limits => "Limits",
             Self::Tuning => "Logs and tuning",
             Self::Hidden => "",
@@ -61,7 +63,8 @@ impl<P: Parser> Setting<P> {
         parser: P,
         help: &'static str,
     ) -> Self {
-        let is_per_node = matches!(group, Group::Node | Group::Cluster | Group::Security);
+        let is_per_node =
+            matches!(group, Group::Node | Group::Cluster | Group::Security | Group::Mirror);
         Self { name, group, help, fallback: Fallback::Absent, is_per_node, details: "", parser }
     }
 

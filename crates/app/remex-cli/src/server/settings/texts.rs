@@ -82,6 +82,10 @@ pub(super) fn nodes(text: &str) -> Result<Nodes, String> {
     Ok((peers, urls))
 }
 
+pub(super) fn etcd_urls(text: &str) -> Result<String, String> {
+    Endpoint::parse_list(text).map(|_| text.to_owned()).map_err(|error| error.to_string())
+}
+
 pub(super) fn endpoint(text: &str) -> Result<Endpoint, String> {
     let endpoint = text.parse::<Endpoint>().map_err(|error| error.to_string())?;
     match endpoint.path_prefix() {

@@ -4,6 +4,7 @@
 
 mod directory;
 mod keys;
+mod mirror;
 mod remote;
 mod report;
 mod source;
@@ -15,19 +16,21 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use remex_client::{DeletePrefix, Deleted};
-use remex_etcd::import::{self, Credentials, EtcdSnapshot, Importer, KeptAccounts, Link, Summary};
+use remex_etcd::import::{
+    self, Credentials, EtcdSnapshot, Importer, KeptAccounts, Link, Mirror, Start, Summary,
+};
 use remex_input::lookup;
-use remex_model::Key;
+use remex_model::{ClusterVersion, Key};
 use remex_ops::import::{ImportFormat, ImportOptions};
 
 use self::report::Reporter;
-use self::source::SourceOptions;
 use super::snapshot::restore::{check_empty, check_name};
 use super::snapshot::verify::read_start;
 use crate::commands::dry_run;
 use crate::commands::transfer::counted;
 use crate::options::Globals;
 use crate::server::lost_accounts;
+use crate::server::mirror::source::SourceOptions;
 use crate::session::Session;
 use crate::stop::{Input, Stop};
 use crate::terminal::exit::{Exit, Failure};
@@ -45,10 +48,13 @@ From a snapshot of etcd or a running etcd, the command copies keys with their re
 users and roles into the empty cluster at --endpoint, or with --data-dir into a new data directory.
 To repeat such an import, add --replace. With --follow, it then repeats every change of etcd. To
 switch, stop the clients of etcd, press Ctrl-C, wait for the summary, and start the clients with
-the URLs of Remex.
+the URLs of Remex. After an interruption, the same command continues.
 
-Exit code 2 if the input is invalid, 8 if a snapshot is damaged or the cluster has refused an
-account, 9 if keys or accounts would be lost.
+With --mirror, the cluster becomes a read-only copy of a running etcd, with a history of its
+changes. This needs only the permission to read all keys, and copies no users.
+
+Exit code 2 if the input is invalid, 8 if a snapshot is damaged, etcd was restored, or the cluster
+has refused an account, 9 if keys or accounts would be lost.
 Output formats: table (default), json.
 
 Examples:
@@ -56,13 +62,15 @@ Examples:
   remex import app.ndjson
   consul kv export | remex import -
   remex import --from etcd-snapshot /var/lib/etcd/member/snap/db --data-dir /var/lib/remex/data
-  remex import --from etcd http://10.0.0.1:2379,http://10.0.0.2:2379 --follow")]
+  remex import --from etcd http://10.0.0.1:2379,http://10.0.0.2:2379 --follow
+  remex import --from etcd http://10.0.0.1:2379 --mirror
+  remex import --end-mirror")]
 pub(crate) struct Import {
     /// The kind of source [default: detect it]
     #[arg(long, value_name = "KIND")]
     from: Option<Kind>,
     /// A file, a directory, - for standard input, or the client URLs of etcd
-    #[arg(value_name = "SOURCE", required = true)]
+    #[arg(value_name = "SOURCE", required_unless_present = "end_mirror")]
     source: Vec<String>,
     /// Put P before the names of files, and before other keys unless they all begin with P
     #[arg(long, value_name = "P")]
@@ -79,6 +87,14 @@ pub(crate) struct Import {
     /// Repeat the changes of etcd until Ctrl-C or SIGTERM
     #[arg(long, conflicts_with = "data_dir")]
     follow: bool,
+    /// Keep a read-only copy of etcd with its history; continues after any restart
+    #[arg(long, conflicts_with_all = ["data_dir", "follow", "dry_run", "accept_account_loss"])]
+    mirror: bool,
+    /// Make a mirror an ordinary store, which no longer follows etcd
+    #[arg(long, conflicts_with_all = [
+        "source", "from", "prefix", "prune", "dry_run", "follow", "mirror", "replace", "data_dir",
+    ])]
+    end_mirror: bool,
     /// First delete all keys of the cluster, and replace its users and roles; on a terminal, this needs a confirmation or --yes
     #[arg(long, conflicts_with = "data_dir")]
     replace: bool,
@@ -120,7 +136,14 @@ impl Import {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let option = globals.output.or(Some(Format::Table));
         let format = output::choose(option, &[Format::Table, Format::Json])?;
+        if self.end_mirror {
+            return mirror::end(connect(globals).await?, format, globals).await;
+        }
         let source = self.source_kind();
+        if self.mirror && source != SourceKind::Etcd {
+            return Err(Failure::usage("--mirror needs a running etcd")
+                .hint("name its client URLs: remex import --from etcd URL --mirror"));
+        }
         if self.follow && source != SourceKind::Etcd {
             return Err(Failure::usage("--follow needs a running etcd")
                 .hint("for symbolic links, write --follow-links; for etcd: remex import --from etcd URL --follow"));
@@ -200,12 +223,34 @@ impl Import {
         }
         // Ctrl-C at a prompt must end the program, so the handlers come later.
         let etcd = match source {
-            SourceKind::Etcd => Some(self.access.connect(&self.source).await?),
+            SourceKind::Etcd => Some(self.access.open(&self.source.join(",")).await?),
             SourceKind::Snapshot | SourceKind::Keys(_) => None,
         };
+        let etcd = match etcd {
+            Some(etcd) if self.mirror => {
+                let target = connect(globals).await?;
+                version::check_mirror(globals).await?;
+                return Box::pin(mirror::run(etcd, target, self.start(), globals)).await;
+            }
+            Some((link, name)) => {
+                let failure = |status| report::failure(import::Error::Source(status), globals);
+                Some((link.connected().await.map_err(failure)?, name))
+            }
+            None => None,
+        };
         if self.dry_run {
-            return Box::pin(self.preview(etcd, globals)).await;
+            return Box::pin(self.preview(etcd.map(|(link, _)| link), globals)).await;
         }
+        Box::pin(self.import_until_stop(etcd, format, globals)).await
+    }
+
+    /// Imports a whole etcd, and prints the summary.
+    async fn import_until_stop(
+        &self,
+        etcd: Option<(Link, String)>,
+        format: Format,
+        globals: &Globals,
+    ) -> Result<(), Failure> {
         let mut stop = Stop::listen(Input::Ignored)?;
         let (reporter, should_stop) = (Reporter::new(globals), Cell::new(!self.follow));
         let interrupted = async {
@@ -221,6 +266,8 @@ impl Import {
             () = interrupted => {
                 let hint = match self.data_dir {
                     Some(_) => "repeat the command",
+                    None if self.follow => "do not connect clients, because keys can be missing, and etcd's \
+                             authentication is not enabled; to continue, repeat the command",
                     None => "do not connect clients, because keys can be missing, revisions can fall, and \
                              etcd's authentication is not enabled; repeat the command with --replace",
                 };
@@ -248,7 +295,11 @@ impl Import {
         let accounts = KeptAccounts::of(snapshot);
         lost_accounts::check(&accounts.losses, self.accept_account_loss)?;
         if self.data_dir.is_none() {
-            version::check(accounts.cluster_version(), globals).await?;
+            let mut needed = accounts.cluster_version();
+            if self.follow && version::allows_mirror(globals).await {
+                needed = needed.max(ClusterVersion::MIRRORS);
+            }
+            version::check(needed, globals).await?;
         }
         Ok(accounts.losses)
     }
@@ -294,7 +345,7 @@ impl Import {
 
     async fn import(
         &self,
-        mut etcd: Option<Link>,
+        mut etcd: Option<(Link, String)>,
         should_stop: &Cell<bool>,
         reporter: &Reporter<'_>,
         globals: &Globals,
@@ -302,21 +353,39 @@ impl Import {
         let progress = &|progress| reporter.show(progress);
         let failure = |error| report::failure(error, globals);
         // A wrong endpoint should fail before a long download, but a wrong file even earlier.
-        let (snapshot, cluster) = match &mut etcd {
+        let (snapshot, mut cluster) = match &mut etcd {
             None => (source::read_file(&self.source).await?, self.connect(globals).await?),
-            Some(etcd) => {
+            Some((etcd, _)) => {
                 let cluster = self.connect(globals).await?;
                 (import::download(etcd, progress).await.map_err(failure)?, cluster)
             }
         };
         self.check_accounts(&snapshot, globals).await?;
+        if self.follow && snapshot.needs_authentication() {
+            reporter.note("etcd requires authentication. Remex enables it at the switch.");
+        }
+        if self.follow
+            && version::allows_mirror(globals).await
+            && let Some(((source, name), target)) = etcd.take().zip(cluster.take())
+        {
+            let mut mirror = Mirror::new(source, name.clone(), target, progress);
+            match mirror.begin_move(&snapshot, self.start()).await {
+                Ok(()) => {
+                    drop(snapshot);
+                    let unconfirmed = mirror.run(&|| should_stop.get()).await.map_err(failure)?;
+                    return mirror.switch(self.replace, unconfirmed).await.map_err(failure);
+                }
+                // Such a cluster can still get the keys, but no history.
+                Err(import::Error::Ahead { .. }) => {}
+                Err(error) => return Err(failure(error)),
+            }
+            let (source, target) = mirror.into_links();
+            (etcd, cluster) = (Some((source, name)), Some(target));
+        }
         let needs = snapshot.needs();
         let copy = async |target| {
             let mut importer = Importer::copy(snapshot, target, self.replace, progress).await?;
-            if self.follow && importer.needs_authentication() {
-                reporter.note("etcd requires authentication. Remex enables it at the switch.");
-            }
-            if let Some(etcd) = etcd {
+            if let Some((etcd, _)) = etcd {
                 importer.follow(etcd, &|| should_stop.get(), progress).await?;
             }
             importer.finish().await
@@ -331,22 +400,34 @@ impl Import {
         }
     }
 
+    fn start(&self) -> Start {
+        if self.replace { Start::Replace } else { Start::Empty }
+    }
+
     /// Connects to the running cluster, unless the target is a directory.
     async fn connect(&self, globals: &Globals) -> Result<Option<Link>, Failure> {
         if self.data_dir.is_some() {
             return Ok(None);
         }
-        let endpoints = crate::options::without_prefix(globals.endpoints()?)?;
-        let token = endpoints.iter().find_map(|endpoint| endpoint.token());
-        let credentials = token.map_or(Credentials::None, |token| {
-            Credentials::Authorization(token.authorization().to_owned())
-        });
-        let members = endpoints.iter().map(|it| (it.authority(), it.tls())).collect();
-        Link::connect(members, credentials).await.map(Some).map_err(|status| {
-            Failure::new(Exit::Unavailable, import::Error::Target(status)).hint(
-                "start a cluster and name it with -e URL, or create a data directory with \
-                 --data-dir DIR",
-            )
+        let hint = "start a cluster and name it with -e URL, or create a data directory with \
+                    --data-dir DIR";
+        connect(globals).await.map(Some).map_err(|failure| match failure.exit {
+            Exit::Unavailable => failure.hint(hint),
+            _ => failure,
         })
     }
+}
+
+/// Connects to the running cluster.
+async fn connect(globals: &Globals) -> Result<Link, Failure> {
+    let endpoints = crate::options::without_prefix(globals.endpoints()?)?;
+    let token = endpoints.iter().find_map(|endpoint| endpoint.token());
+    let credentials = token.map_or(Credentials::None, |token| {
+        Credentials::Authorization(token.authorization().to_owned())
+    });
+    let members = endpoints.iter().map(|it| (it.authority(), it.tls())).collect();
+    Link::connect(members, credentials).await.map_err(|status| {
+        Failure::new(Exit::Unavailable, import::Error::Target(status))
+            .hint("start the cluster, and name it with -e URL")
+    })
 }

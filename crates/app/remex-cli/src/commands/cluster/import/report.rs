@@ -10,13 +10,15 @@ use indicatif::{ProgressBar, ProgressStyle};
 use remex_etcd::import::{Error, Progress, Summary};
 use remex_etcd::{Code, Status};
 
-use super::source::SOURCE_HINT;
 use crate::options::Globals;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 
 /// Without a terminal, each phase prints a line at this interval.
 const LINE_INTERVAL: Duration = Duration::from_secs(5);
+
+const SOURCE_HINT: &str = "check the URL of etcd and its port; TLS needs --source-cacert, and may \
+    need --source-cert and --source-key";
 
 /// A kind of progress, and whether it is complete.
 type Phase = (Discriminant<Progress>, bool);
@@ -44,6 +46,14 @@ impl<'a> Reporter<'a> {
         self.bar.suspend(|| self.globals.note(text));
     }
 
+    /// Prints a note after which the last progress no longer holds.
+    fn interrupt(&self, text: &str) {
+        self.printed.set(None);
+        self.bar.set_position(0);
+        self.bar.set_message("");
+        self.note(text);
+    }
+
     pub(super) fn show(&self, progress: Progress) {
         let (text, done, total) = match &progress {
             &Progress::Downloading { bytes, total } => {
@@ -59,12 +69,31 @@ impl<'a> Reporter<'a> {
             Progress::Following { revision, behind } => {
                 (format!("Following etcd: {behind} revisions to go after {revision}."), 0, 1)
             }
+            &Progress::Reading { keys, total } => {
+                (format!("Read {keys} of {total} keys from etcd."), keys, total)
+            }
+            Progress::WithoutHistory { revision } => {
+                let text = format!(
+                    "Following etcd at revision {revision}, without a history: Remex has \
+                     revisions of its own."
+                );
+                (text, 1, 1)
+            }
             Progress::Reconnecting(reason) => {
-                self.printed.set(None);
-                return self.note(&format!("Lost the connection to etcd, retrying: {reason}"));
+                return self.interrupt(&format!("Lost the connection to etcd, retrying: {reason}"));
+            }
+            Progress::Waiting(reason) => {
+                let reason = output::on_a_line(reason, usize::MAX);
+                return self.interrupt(&format!("Cannot follow etcd, retrying: {reason}"));
             }
             Progress::Compacted => {
-                return self.note("etcd has compacted the next changes. Copying all keys again.");
+                return self
+                    .interrupt("etcd has compacted the next changes. Copying all keys again.");
+            }
+            Progress::Gap { last, next } => {
+                let text =
+                    format!("The history has a gap between the revisions {last} and {next}.");
+                return self.interrupt(&text);
             }
             _ => return,
         };
@@ -152,15 +181,28 @@ pub(super) fn print(
 }
 
 pub(super) fn failure(error: Error, globals: &Globals) -> Failure {
-    const REPEAT: &str = "if the import has begun, repeat the command with --replace";
+    let repeat = "if the import has begun, repeat the command with --replace";
+    describe(error, repeat, "--source-user root", globals)
+}
+
+pub(super) fn mirror_failure(error: Error, globals: &Globals) -> Failure {
+    let user = "a --source-user that may read all keys: etcdctl role grant-permission ROLE read '' \
+                --prefix";
+    describe(error, "repeat the command", user, globals)
+}
+
+/// `repeat` says how to continue after the failure, and `user` which user etcd needs.
+fn describe(error: Error, repeat: &str, user: &str, globals: &Globals) -> Failure {
     let exit_of = |status: &Status| match status.code() {
         Code::Unauthenticated | Code::PermissionDenied => Exit::Denied,
-        _ if *status == Status::USER_EMPTY => Exit::Denied,
+        _ if [Status::USER_EMPTY, Status::AUTHENTICATION_FAILED].contains(status) => Exit::Denied,
         Code::Unavailable => Exit::Unavailable,
         _ => Exit::Failure,
     };
     let (exit, hint) = match &error {
-        Error::Source(status) => (exit_of(status), SOURCE_HINT.to_owned()),
+        Error::Source(status) => {
+            (exit_of(status), format!("{SOURCE_HINT}; authentication needs {user}"))
+        }
         Error::Target(status) => match (status.code(), exit_of(status)) {
             (Code::AlreadyExists, _) => (
                 Exit::Protected,
@@ -175,12 +217,28 @@ pub(super) fn failure(error: Error, globals: &Globals) -> Failure {
             }
             (_, Exit::Unavailable) => (
                 Exit::Unavailable,
-                format!("{REPEAT}; to see the cause: {}", globals.suggest("status")),
+                format!("{repeat}; to see the cause: {}", globals.suggest("status")),
             ),
-            (_, exit) => (exit, REPEAT.to_owned()),
+            (_, exit) => (exit, repeat.to_owned()),
         },
-        Error::File(_) => (Exit::CheckFailed, REPEAT.to_owned()),
-        Error::NegativeLease(_) => (Exit::Failure, format!("revoke the lease in etcd; {REPEAT}")),
+        Error::File(_) => (Exit::CheckFailed, repeat.to_owned()),
+        Error::NegativeLease(_) => (Exit::Failure, format!("revoke the lease in etcd; {repeat}")),
+        Error::Diverged(_) => (
+            Exit::CheckFailed,
+            "check the URL of etcd; to follow this etcd, use a new cluster, or add --replace, \
+             which deletes the history"
+                .to_owned(),
+        ),
+        Error::Ahead { .. } => (Exit::Protected, "use a new cluster".to_owned()),
+        Error::Ended { .. } => (
+            Exit::CheckFailed,
+            "another client has written to Remex, or has ended the import; stop the clients of \
+             Remex, and repeat the command with --replace"
+                .to_owned(),
+        ),
+        Error::OtherImporter => {
+            (Exit::Failure, format!("to see its progress: {}", globals.suggest("status")))
+        }
         _ => (Exit::Failure, "repeat the command with --replace".to_owned()),
     };
     Failure::new(exit, error).hint(hint)

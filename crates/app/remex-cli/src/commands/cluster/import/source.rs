@@ -1,74 +1,14 @@
-//! Opens the source of an import.
+//! Opens the snapshot for an import.
 
 use std::fs::File;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use clap::Args;
-use remex_client::Endpoint;
-use remex_etcd::Code;
-use remex_etcd::import::{Credentials, Error, EtcdSnapshot, Link};
+use remex_etcd::import::EtcdSnapshot;
 use remex_input::lookup::{self, Need};
-use remex_tls::ClientTls;
 
 use crate::commands::cluster::snapshot::verify::read_start;
-use crate::options::credentials;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::shell;
-
-// Clap would print a doc comment as the description of the command.
-#[derive(Debug, Args)]
-pub(super) struct SourceOptions {
-    /// File with the CAs of etcd
-    #[arg(long, value_name = "FILE")]
-    source_cacert: Option<PathBuf>,
-    /// Client certificate for etcd
-    #[arg(long, value_name = "FILE", requires = "source_key")]
-    source_cert: Option<PathBuf>,
-    /// Private key of the client certificate for etcd
-    #[arg(long, value_name = "FILE", requires = "source_cert")]
-    source_key: Option<PathBuf>,
-    /// User of etcd with the role root, without a password after the name
-    #[arg(long, value_name = "NAME")]
-    source_user: Option<String>,
-    /// File with the password of that user [default: ask for it]
-    #[arg(long, value_name = "FILE", requires = "source_user")]
-    source_password_file: Option<String>,
-}
-
-impl SourceOptions {
-    pub(super) async fn connect(&self, urls: &[String]) -> Result<Link, Failure> {
-        let endpoints = Endpoint::parse_list(&urls.join(",")).map_err(|error| {
-            Failure::usage(error).hint(
-                "name a client URL of etcd, such as http://127.0.0.1:2379, or an existing file",
-            )
-        })?;
-        let endpoints = crate::options::without_prefix(endpoints)?;
-        let identity = self.source_cert.as_deref().zip(self.source_key.as_deref());
-        let tls = (self.source_cacert.is_some() || identity.is_some())
-            .then(|| ClientTls::load(self.source_cacert.as_deref(), identity))
-            .transpose()
-            .map_err(|error| {
-                Failure::usage(error).hint("check --source-cacert, --source-cert and --source-key")
-            })?;
-        let credentials = match &self.source_user {
-            None => Credentials::None,
-            Some(name) => {
-                let file = self.source_password_file.as_deref();
-                let password = credentials::password(file, "Password in etcd:").await?;
-                Credentials::Password(name.clone(), password.text)
-            }
-        };
-        let members = endpoints.iter().map(|it| (it.authority(), tls.clone().or(it.tls())));
-        Link::connect(members.collect(), credentials).await.map_err(|status| {
-            let exit =
-                if status.code() == Code::Unavailable { Exit::Unavailable } else { Exit::Denied };
-            Failure::new(exit, Error::Source(status)).hint(SOURCE_HINT)
-        })
-    }
-}
-
-pub(super) const SOURCE_HINT: &str = "check the URL of etcd and its port; TLS needs --source-cacert, and may need \
-     --source-cert and --source-key; authentication needs --source-user root";
 
 /// Reads a snapshot of etcd, or the database in a data directory of etcd.
 pub(super) async fn read_file(arguments: &[String]) -> Result<EtcdSnapshot, Failure> {

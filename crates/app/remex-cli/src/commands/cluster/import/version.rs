@@ -9,16 +9,15 @@ use crate::terminal::exit::{Exit, Failure};
 
 /// Fails if a member is too old for the accounts. Prints a notice if the import will raise the cluster version.
 pub(super) async fn check(needed: ClusterVersion, globals: &Globals) -> Result<(), Failure> {
-    let response = Session::open(globals)?.send(&Call::read("/v1/cluster")).await;
     // The import itself reports a cluster that it cannot use.
-    let Ok(cluster) = response.and_then(|it| it.json::<Cluster>()) else { return Ok(()) };
+    let Some(cluster) = read_cluster(globals).await else { return Ok(()) };
     if cluster.cluster_version >= needed.0 {
         return Ok(());
     }
     let release = needed.first_release();
     // The cluster checks the version for keys before their first write, but that for accounts only after the last one.
     if needed >= ClusterVersion::WIDE_ACCOUNTS {
-        check_members(&cluster, release)?;
+        check_members(&cluster, needed, "the users and roles of etcd")?;
     }
     show_notice(&format!(
         "an import raises the cluster version to {needed}, after which a downgrade to a release \
@@ -27,14 +26,36 @@ pub(super) async fn check(needed: ClusterVersion, globals: &Globals) -> Result<(
     Ok(())
 }
 
-fn check_members(cluster: &Cluster, release: &str) -> Result<(), Failure> {
+/// Returns false if a member is known to be too old to store the position of an import.
+pub(super) async fn allows_mirror(globals: &Globals) -> bool {
+    let cluster = read_cluster(globals).await;
+    cluster.is_none_or(|it| check_members(&it, ClusterVersion::MIRRORS, "").is_ok())
+}
+
+/// Like [`check`], for a mirror.
+pub(super) async fn check_mirror(globals: &Globals) -> Result<(), Failure> {
+    if let Some(cluster) = read_cluster(globals).await {
+        check_members(&cluster, ClusterVersion::MIRRORS, "mirrors")?;
+    }
+    check(ClusterVersion::MIRRORS, globals).await
+}
+
+async fn read_cluster(globals: &Globals) -> Option<Cluster> {
+    Session::open(globals).ok()?.send(&Call::read("/v1/cluster")).await.ok()?.json().ok()
+}
+
+/// `features` is what needs the version, in the plural.
+fn check_members(cluster: &Cluster, needed: ClusterVersion, features: &str) -> Result<(), Failure> {
+    if cluster.cluster_version >= needed.0 {
+        return Ok(());
+    }
+    let release = needed.first_release();
     for member in cluster.members.iter().filter(|member| !member.pending) {
         let version = member.version.as_deref().unwrap_or("an unknown release");
         if parse_release(version) < parse_release(release) {
             let name = &member.name;
             let message = format!(
-                "the users and roles of etcd need Remex {release}, but {name} runs {version}; \
-                 nothing was changed"
+                "{features} need Remex {release}, but {name} runs {version}; nothing was changed"
             );
             return Err(Failure::new(Exit::Protected, message)
                 .hint("upgrade and start all members, and repeat the command"));

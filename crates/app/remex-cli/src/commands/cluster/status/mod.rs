@@ -2,6 +2,7 @@
 
 mod cause;
 mod expiry;
+pub(super) mod mirror;
 mod warnings;
 
 use std::collections::BTreeSet;
@@ -13,6 +14,7 @@ use remex_client::{Call, Cluster, Endpoint, Error, Member, Quorum, Response};
 use remex_model::QuorumView;
 
 pub(crate) use self::cause::Cause;
+use self::mirror::MirrorStatus;
 use super::backup;
 use super::membership::{Commits, ago, read_commits, table};
 use crate::options::Globals;
@@ -80,13 +82,17 @@ impl Status {
         let mut warnings = warnings::collect(&cluster, &first, &session).await;
         let (backups, backup_problem) = backup::status::describe(&response, &session).await;
         warnings.extend(backup_problem);
+        let mirror = MirrorStatus::read(&response);
+        warnings.extend(mirror.iter().flat_map(|mirror| mirror.problems(globals)));
         if format == Format::Json {
             warnings.iter().for_each(|line| globals.note(line));
             output::document(&response.body)?;
         } else {
             let commits = read_commits(&response);
+            let backups = backups.map(|text| ("backups", text));
+            let more = backups.into_iter().chain(mirror.map(|it| ("mirror", it.describe())));
             let mut text =
-                describe(&cluster, &commits, &cause, &response.endpoint, backups, globals);
+                describe(&cluster, &commits, &cause, &response.endpoint, more.collect(), globals);
             text.extend(warnings.iter().map(|line| format!("! {line}\n")));
             output::write(shell::runnable(&text).as_bytes())?;
         }
@@ -155,7 +161,7 @@ fn describe(
     commits: &Commits,
     cause: &Cause,
     endpoint: &str,
-    backups: Option<String>,
+    more_fields: Vec<(&'static str, String)>,
     globals: &Globals,
 ) -> String {
     let leader = cluster.members.iter().find(|member| member.leader);
@@ -168,8 +174,7 @@ fn describe(
         ("seen by", endpoint.to_owned()),
     ];
     let tls = cluster.certificate.as_ref().map(|it| ("tls", expiry::describe(it)));
-    let mut text =
-        output::fields(fields.into_iter().chain(tls).chain(backups.map(|it| ("backups", it))));
+    let mut text = output::fields(fields.into_iter().chain(tls).chain(more_fields));
     text.push('\n');
     text.push_str(&table(&cluster.members, commits));
     let problems = problems(cluster, cause, globals);
@@ -390,7 +395,7 @@ mod tests {
             &Commits::new(),
             &Cause::default(),
             "http://h:3",
-            None,
+            Vec::new(),
             &globals(&[]),
         );
         assert!(text.contains("quorum   none\n"), "{text}");
@@ -411,7 +416,7 @@ mod tests {
             &Commits::new(),
             &reported("unreachable"),
             "http://h:1",
-            None,
+            Vec::new(),
             &globals(&[]),
         );
         assert!(text.contains("leader   n1\n"), "{text}");

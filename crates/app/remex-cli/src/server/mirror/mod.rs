@@ -1,0 +1,134 @@
+//! `remex serve --mirror`: the importer of a mirror in the process of its node.
+
+pub(crate) mod source;
+
+use std::cell::Cell;
+use std::future::pending;
+use std::time::Duration;
+
+use remex::Node;
+use remex_etcd::Code;
+use remex_etcd::import::{Error, Link, Mirror, Progress, Start};
+use tokio::time::{sleep, timeout};
+
+use self::source::SourceOptions;
+use crate::terminal::exit::{Exit, Failure};
+
+const LOG_TARGET: &str = "remex::mirror";
+
+/// A node that waits for other members longer than this serves clients before it is a mirror.
+const BEGIN_MAX: Duration = Duration::from_secs(5);
+
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+/// The etcd that a node follows.
+#[derive(Debug)]
+pub(crate) struct MirrorSettings {
+    pub(crate) urls: String,
+    pub(crate) access: SourceOptions,
+}
+
+impl MirrorSettings {
+    /// Reads the files for etcd, without a connection.
+    pub(super) async fn open(&self) -> Result<(Link, String), Failure> {
+        self.access.open(&self.urls).await
+    }
+}
+
+/// Logs the events of an importer, but not its steady progress.
+#[derive(Debug, Default)]
+pub(super) struct ProgressLog {
+    is_in_sync: Cell<bool>,
+}
+
+impl ProgressLog {
+    pub(super) fn write(&self, progress: Progress) {
+        match progress {
+            Progress::Following { revision, behind: 0 } if !self.is_in_sync.replace(true) => {
+                tracing::info!(target: LOG_TARGET, revision, "the mirror is in sync with etcd");
+            }
+            Progress::Waiting(reason) => {
+                self.is_in_sync.set(false);
+                tracing::warn!(target: LOG_TARGET, reason, "the mirror cannot follow etcd, still retrying");
+            }
+            Progress::Gap { last, next } => {
+                self.is_in_sync.set(false);
+                tracing::warn!(
+                    target: LOG_TARGET,
+                    after = last,
+                    before = next,
+                    "etcd has compacted revisions that the mirror lacked; it has copied the keys \
+                     again, and its history has a gap"
+                );
+            }
+            _ => {}
+        }
+    }
+}
+
+/// The importer of a node.
+pub(super) struct Importer<'a> {
+    mirror: Mirror<'a>,
+    has_begun: bool,
+}
+
+impl<'a> Importer<'a> {
+    /// Makes the node read-only. The caller must not serve clients before, because one write would take a revision of etcd.
+    pub(super) async fn begin(
+        (etcd, name): (Link, String),
+        node: &Node,
+        progress: &'a dyn Fn(Progress),
+    ) -> Result<Self, Failure> {
+        let target = Link::in_process(node.service(), node.admin());
+        let mut importer =
+            Self { mirror: Mirror::new(etcd, name, target, progress), has_begun: false };
+        timeout(BEGIN_MAX, importer.try_begin()).await.unwrap_or(Ok(()))?;
+        Ok(importer)
+    }
+
+    /// Follows etcd. Once that is impossible, the node still serves its history.
+    pub(super) async fn run(mut self) -> Failure {
+        if let Err(failure) = self.try_begin().await {
+            return failure;
+        }
+        loop {
+            match self.mirror.run(&|| false).await {
+                Err(Error::OtherImporter) => self.stand_by().await,
+                Err(Error::Diverged(reason)) => {
+                    tracing::error!(target: LOG_TARGET, reason, "the mirror has stopped, and keeps its history; run: remex doctor");
+                    return pending().await;
+                }
+                _ => {
+                    tracing::info!(target: LOG_TARGET, "the mirror has ended; remove --mirror before the next start");
+                    return pending().await;
+                }
+            }
+        }
+    }
+
+    async fn stand_by(&mut self) {
+        tracing::info!(target: LOG_TARGET, "another importer fills the mirror; this node takes over when it stops");
+        while let Err(Error::Target(_) | Error::OtherImporter) = self.mirror.stand_by().await {
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    async fn try_begin(&mut self) -> Result<(), Failure> {
+        while !self.has_begun {
+            match self.mirror.begin(Start::Unused).await {
+                Ok(()) | Err(Error::OtherImporter) => self.has_begun = true,
+                Err(Error::Target(status)) if status.code() == Code::AlreadyExists => {
+                    let message = "--mirror needs a new node or a mirror, but this node has \
+                                   revisions of its own";
+                    return Err(Failure::new(Exit::Protected, message)
+                        .remedy("remove --mirror, or name a new directory with --data-dir"));
+                }
+                Err(error) => {
+                    tracing::warn!(target: LOG_TARGET, %error, "cannot begin the mirror, still retrying");
+                    sleep(RETRY_PAUSE).await;
+                }
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,175 @@
+//! `remex import --mirror`, `--follow` after a restart, and `remex serve --mirror`.
+
+use std::net::SocketAddr;
+
+use remex_testkit::cluster::{Logs, Node, Process, TEST_TIMEOUT, new_command};
+use remex_testkit::wait;
+use serde_json::Value;
+
+use super::import::{Etcd, contents, etcdctl, put_leased, try_etcdctl};
+use crate::cluster::{binary, expect_success, prepare, run_on, start};
+
+/// Starts an importer. `options` are separated by spaces.
+fn import(source: SocketAddr, node: &Node, options: &str) -> Process {
+    let mut command = new_command(binary());
+    command.args(["import", "--from", "etcd", &format!("http://{source}")]);
+    command.args(["-e", &node.address().to_string()]).args(options.split(' '));
+    let logs = Logs::new(node.data_directory().parent().unwrap(), "import");
+    Process::launch(command, &logs).unwrap()
+}
+
+fn mirror_of(node: &Node) -> Value {
+    let text = node.get("/v1/cluster").unwrap().text();
+    serde_json::from_str::<Value>(&text).unwrap()["mirror"].take()
+}
+
+fn wait_for_revision(node: &Node, revision: u64) {
+    wait::until("the revision of etcd", || {
+        let mirror = mirror_of(node);
+        mirror["revision"] == revision && mirror["state"] == "in_sync"
+    });
+}
+
+fn exit_code(mut process: Process) -> Option<i32> {
+    process.wait_exit(TEST_TIMEOUT).unwrap().code()
+}
+
+/// Returns the keys with their metadata at a revision.
+fn keys_at(address: SocketAddr, revision: u64) -> Value {
+    contents(address, &format!(" --rev {revision}")).1
+}
+
+/// Remex is the source here, so that the first tier needs no etcd.
+#[test]
+fn node_mirrors_its_source_across_a_kill_until_the_end() {
+    let (sources, mut cluster) = (start(1), prepare(1));
+    let (source, node) = (&sources.nodes()[0], cluster.node(0));
+    let put = |node: &Node, value: &str| run_on(node, &["put", "color", value]);
+    let mirror = ["--mirror".to_owned(), format!("http://{}", source.address())];
+    node.set_flags(&[node.flags(), &mirror].concat());
+    expect_success(put(source, "red"));
+    node.start().unwrap();
+    node.wait_ready().unwrap();
+    let refused = put(node, "local");
+    assert!(refused.stderr.contains("read-only mirror of etcd"), "{refused:?}");
+    wait_for_revision(node, 2);
+
+    node.kill().unwrap();
+    expect_success(put(source, "green"));
+    expect_success(put(source, "blue"));
+    node.start().unwrap();
+    node.wait_ready().unwrap();
+    wait_for_revision(node, 4);
+    assert!(
+        expect_success(run_on(node, &["status", "-o", "table"])).contains("at revision 4, lag")
+    );
+    assert_eq!(node.metric("remex_mirror", "").unwrap(), Some(1.0));
+
+    expect_success(run_on(node, &["import", "--end-mirror"]));
+    expect_success(put(node, "local"));
+    assert_eq!(node.get("/v1/kv/color?rev=3").unwrap().text(), "green");
+    node.kill().unwrap();
+    node.start().unwrap();
+    assert_eq!(node.wait_exit(TEST_TIMEOUT).unwrap().code(), Some(9), "it is no mirror any more");
+}
+
+#[test]
+#[ignore = "needs etcd and etcdctl"]
+fn mirror_needs_only_read_access_and_keeps_its_history_after_a_compaction() {
+    let cluster = start(1);
+    let (folder, node) = (cluster.directory(), &cluster.nodes()[0]);
+    let etcd = Etcd::start(folder, "etcd");
+    let (source, remex) = (etcd.address, node.address());
+    let lease = put_leased(source, "/leased");
+    for line in ["put /a 1", "user add root:secret", "role add root", "user grant-role root root"]
+        .into_iter()
+        .chain(["user add reader:word", "role add reader", "user grant-role reader reader"])
+        .chain(["role grant-permission reader read  --prefix", "auth enable"])
+    {
+        etcdctl(source, line);
+    }
+    let root = " --user root:secret";
+    let write = |line: &str| etcdctl(source, &format!("{line}{root}"));
+    let password = folder.join("password");
+    std::fs::write(&password, "word").unwrap();
+    let options =
+        format!("--mirror --source-user reader --source-password-file {}", password.display());
+    let first = import(source, node, &options);
+    wait_for_revision(node, 3);
+    write("put /a 2");
+    wait_for_revision(node, 4);
+    let before = contents(source, root).1;
+    for line in ["put /a 3", "del /a", "lease grant 5", "compact 4"] {
+        assert!(try_etcdctl(remex, line).unwrap_err().contains("read-only mirror"), "{line}");
+    }
+
+    let mut second = import(source, node, &options);
+    assert_eq!(exit_code(first), Some(1), "the later importer takes over");
+    second.kill().unwrap();
+    wait::until("the missing importer", || mirror_of(node)["state"] == "stopped");
+    assert!(node.metric("remex_mirror_lag_seconds", "").unwrap() > Some(4.0));
+    assert!(run_on(node, &["doctor"]).stdout.contains("mirror_stopped"));
+    for line in ["put /a 3", &format!("lease revoke {lease}"), "put /b 1", "put /b 2", "compact 7"]
+    {
+        write(line);
+    }
+    let _third = import(source, node, &options);
+    wait_for_revision(node, 8);
+    assert_eq!(contents(remex, ""), contents(source, root));
+    assert_eq!(keys_at(remex, 4), before);
+    assert_eq!(keys_at(remex, 7), contents(source, &format!(" --rev 7{root}")).1);
+    assert!(try_etcdctl(remex, "get /a --rev 5").unwrap_err().contains("compacted"));
+    assert!(run_on(node, &["doctor"]).stdout.contains("between the revisions 4 and 7"));
+    wait::until("the end of the lease", || !etcdctl(remex, "lease list").contains(&lease));
+}
+
+#[test]
+#[ignore = "needs etcd and etcdctl"]
+fn mirror_stops_at_another_etcd_even_with_the_same_id_and_a_later_revision() {
+    let cluster = start(1);
+    let (folder, node) = (cluster.directory(), &cluster.nodes()[0]);
+    let mut etcd = Etcd::start(folder, "etcd");
+    let source = etcd.address;
+    etcdctl(source, "put /a first");
+    etcdctl(source, "put /b same");
+    let mut importer = import(source, node, "--mirror");
+    wait_for_revision(node, 3);
+    importer.kill().unwrap();
+    let other = Etcd::start(folder, "other");
+    assert_eq!(exit_code(import(other.address, node, "--mirror")), Some(8));
+    let mut importer = import(source, node, "--mirror");
+    wait_for_revision(node, 3);
+    importer.kill().unwrap();
+
+    etcd.process.kill().unwrap();
+    let _replaced = Etcd::start_at(folder, "replaced", (source, etcd.peer_address));
+    for line in ["put /a second", "put /b same", "put /c 1", "put /c 2", "compact 5"] {
+        etcdctl(source, line);
+        assert_eq!(exit_code(import(source, node, "--mirror")), Some(8), "after {line}");
+    }
+    assert_eq!(mirror_of(node)["state"], "diverged");
+    assert_eq!(etcdctl(node.address(), "get /a"), "/a\nfirst\n");
+    let _importer = import(source, node, "--mirror --replace");
+    wait_for_revision(node, 5);
+    assert_eq!(contents(node.address(), ""), contents(source, ""));
+}
+
+#[test]
+#[ignore = "needs etcd and etcdctl"]
+fn follow_continues_after_a_kill_and_stops_after_a_local_write() {
+    let cluster = start(1);
+    let (node, etcd) = (&cluster.nodes()[0], Etcd::start(cluster.directory(), "etcd"));
+    let (source, remex) = (etcd.address, node.address());
+    for (revision, options) in (2..).zip(["--follow", "--follow", "--follow --replace"]) {
+        etcdctl(source, &format!("put /a {revision}"));
+        let mut importer = import(source, node, options);
+        wait_for_revision(node, revision);
+        importer.kill().unwrap();
+    }
+    let importer = import(source, node, "--follow");
+    etcdctl(source, "put /a 5");
+    wait_for_revision(node, 5);
+    (2..=5).for_each(|at| assert_eq!(keys_at(remex, at), keys_at(source, at)));
+    etcdctl(remex, "put /local 1");
+    assert_eq!(exit_code(importer), Some(8));
+}

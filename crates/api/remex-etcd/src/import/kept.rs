@@ -30,6 +30,18 @@ impl KeptAccounts {
         Self::convert(&snapshot.accounts)
     }
 
+    /// Returns the rules for the accounts of a snapshot, enabled as in etcd.
+    ///
+    /// # Errors
+    /// Fails if they are enabled, but no user has the role root.
+    pub fn rules_of(snapshot: &EtcdSnapshot) -> Result<Rules, remex_model::Error> {
+        let mut rules = Self::of(snapshot).rules;
+        if snapshot.accounts.is_enabled {
+            rules.change(&RuleChange::SetEnabled(true), 0, SupportedVersions::OWN.newest)?;
+        }
+        Ok(rules)
+    }
+
     /// Returns the cluster version that an import with these accounts needs.
     pub fn cluster_version(&self) -> ClusterVersion {
         match self.rules.needs_wide_accounts() {

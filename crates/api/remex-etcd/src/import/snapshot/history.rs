@@ -4,12 +4,10 @@ use std::io;
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
-use remex_model::auth::{RuleChange, Rules};
-use remex_model::{ImportedChange, ImportedLease, Key, Revision, SupportedVersions};
+use remex_model::{ImportedChange, ImportedLease, Key, Revision};
 
 use super::{EtcdSnapshot, Place, decode_change, revision_of};
 use crate::convert;
-use crate::import::KeptAccounts;
 use crate::import::bolt::{Database, Entry};
 use crate::import::target::TTL_MIN_S;
 use crate::proto::KeyValue;
@@ -169,18 +167,6 @@ impl EtcdSnapshot {
             ImportedLease::new(convert::lease(*id), ttl_ms, ttl_ms)
         };
         self.leases.iter().map(restart).collect()
-    }
-
-    /// Returns the [accounts that Remex can keep](KeptAccounts), enabled as in etcd.
-    ///
-    /// # Errors
-    /// Fails if they are enabled, but no user has the role root.
-    pub fn rules(&self) -> Result<Rules, remex_model::Error> {
-        let mut rules = KeptAccounts::of(self).rules;
-        if self.accounts.is_enabled {
-            rules.change(&RuleChange::SetEnabled(true), 0, SupportedVersions::OWN.newest)?;
-        }
-        Ok(rules)
     }
 }
 

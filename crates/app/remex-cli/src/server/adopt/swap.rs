@@ -23,6 +23,9 @@ const PAUSE: Duration = Duration::from_millis(300);
 /// Pause between two rounds once all voters run Remex. Clients are waiting then.
 const SHORT_PAUSE: Duration = Duration::from_millis(20);
 
+/// A member that is silent for longer is not just starting.
+const START_TIME: Duration = Duration::from_secs(3);
+
 /// Interval at which a waiting node repeats its reason.
 const REMINDER_INTERVAL: Duration = Duration::from_secs(30);
 
@@ -78,13 +81,19 @@ enum Outcome {
 async fn wait(adopter: &Adopter) -> Result<Outcome, Failure> {
     let mut logged_reason = String::new();
     let mut logged_at = Instant::now();
+    let mut followed_at: Option<Instant> = None;
     loop {
         let (reason, pause) = match adopter.ask().await.map_err(not_opened)? {
             Decision::Create(founding) => return Ok(Outcome::Create(founding)),
             Decision::Join(incarnation) => return Ok(Outcome::Join(incarnation)),
             Decision::Excluded(name) => return Ok(Outcome::Excluded(name)),
             Decision::Follow(name) => {
+                followed_at = Some(Instant::now());
                 (format!("waiting for {name}, which has the newest data"), SHORT_PAUSE)
+            }
+            // The creator of the cluster closes its port while it starts its node.
+            Decision::Missing(_) if followed_at.is_some_and(|it| it.elapsed() < START_TIME) => {
+                (logged_reason.clone(), SHORT_PAUSE)
             }
             Decision::Missing(members) => {
                 let reason = format!(

@@ -43,7 +43,7 @@ impl Adoption {
         etcd: &EtcdSnapshot,
         node: &Config,
     ) -> Result<SmallTables, Failure> {
-        let rules = etcd.rules().map_err(|error| {
+        let rules = KeptAccounts::rules_of(etcd).map_err(|error| {
             let cause = format!("Remex cannot enable its users: {}", error.detail);
             self.refuse(cause).remedy("correct the user root in etcd")
         })?;

@@ -55,6 +55,8 @@ pub use crate::peers::protocol::response::Offer;
 use crate::peers::protocol::response::PeerResponse;
 use crate::{Config, OpenError};
 
+type Response = Result<(Handshake, PeerResponse), RequestError>;
+
 /// A member of the other store, as its own files describe it.
 // Exhaustive: only the program `remex` uses it, through a hidden module.
 #[derive(Clone, Debug)]
@@ -137,7 +139,8 @@ impl Adopter {
         Ok(Self { origin, directory, identity, addresses, responder, listeners })
     }
 
-    fn send_to_all(&self) -> JoinSet<(Result<(Handshake, PeerResponse), RequestError>, String)> {
+    /// Asks for the offers. Each response comes with its address.
+    fn send_to_all(&self) -> JoinSet<(Response, String)> {
         let mut requests = JoinSet::new();
         for address in &self.addresses {
             let (local, address) = (Arc::clone(&self.responder), address.clone());

@@ -18,7 +18,7 @@ use std::path::Path;
 use bytes::Bytes;
 use prost::Message;
 
-use super::publication::Publication;
+use super::publication::{Publication, writes_old_key};
 use super::{in_file, open_file};
 use crate::import::bolt::{damaged, decode};
 
@@ -114,6 +114,8 @@ pub(super) struct Log {
     pub(super) applied: u64,
     /// The entries from `applied` on, and all earlier ones that concern the members.
     pub(super) entries: Vec<Entry>,
+    /// The last entry that has written a key of the API v2, or 0.
+    pub(super) last_old_write: u64,
     snapshots: Vec<SnapshotMark>,
     /// The files have every entry after this index.
     complete_after: u64,
@@ -182,6 +184,9 @@ impl Log {
                     self.complete_after = previous;
                 }
                 self.last = (entry.term, entry.index);
+                if writes_old_key(&entry.data) {
+                    self.last_old_write = entry.index;
+                }
                 self.entries.truncate(self.entries.partition_point(|it| it.index < entry.index));
                 if entry.index >= self.applied || entry.concerns_members() {
                     self.reserve(record)?;

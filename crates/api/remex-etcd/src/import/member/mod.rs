@@ -104,6 +104,12 @@ impl EtcdMember {
         })
     }
 
+    /// Returns whether the member may have keys of the API v2, which [`EtcdMember::read_state`] leaves out.
+    #[doc(hidden)]
+    pub fn has_old_keys(&self) -> io::Result<bool> {
+        cluster::has_old_keys(&self.log, self.database.parent().unwrap_or(&self.database))
+    }
+
     /// Returns the keys, leases and accounts after the last entry of the log.
     ///
     /// # Errors

@@ -1,4 +1,5 @@
-//! Recognizes the log entry with which a member of etcd publishes its name and its client URLs.
+//! Recognizes the log entry with which a member of etcd publishes its name and its client URLs, and other entries
+//! of the API v2.
 
 use bytes::Bytes;
 use prost::Message;
@@ -24,6 +25,12 @@ pub(super) struct Publication {
     pub(super) id: u64,
     #[prost(message, required, tag = 2)]
     pub(super) published: Published,
+}
+
+/// Returns whether an entry writes a key of a user through the API v2. These keys are in the folder `/1`.
+pub(super) fn writes_old_key(data: &Bytes) -> bool {
+    let Ok(request) = Request::decode(data.clone()) else { return false };
+    matches!(&request.method[..], b"PUT" | b"POST") && request.path.starts_with(b"/1/")
 }
 
 impl Publication {

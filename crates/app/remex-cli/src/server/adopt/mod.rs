@@ -47,6 +47,9 @@ const LOG: &str = "member/wal";
 const SAME_DIRECTORIES: &str =
     "use the same --data-dir and --wal-dir as etcd, and check that their disks are mounted";
 
+const OLD_KEYS: &str = "etcd has keys of the old API v2, which Remex does not adopt; if a program \
+    still needs them, move it to the API v3 first (to list them: ETCDCTL_API=2 etcdctl ls -r)";
+
 const FLUSH: &str = "start etcd again on all members, write any key, and stop the members with \
     SIGTERM before you start Remex";
 
@@ -67,6 +70,8 @@ struct Found {
     origin: Origin,
     /// A failure matters only on the member whose data is chosen.
     state: Result<EtcdSnapshot, Failure>,
+    /// What the swap leaves behind, apart from accounts.
+    loss: Option<&'static str>,
 }
 
 impl Adoption {
@@ -217,6 +222,7 @@ impl Adoption {
                     "start etcd on it again, or add it as a new member with an empty --data-dir",
                 ));
         }
+        let has_old_keys = member.has_old_keys().map_err(|error| self.unreadable(error))?;
         let state = member.read_state().map_err(|error| self.refuse(error).remedy(FLUSH));
         let EtcdMember { cluster, id, members, term, last, applied, .. } = member;
         // All restored directories have the same log, so only the revision distinguishes them.
@@ -230,7 +236,7 @@ impl Adoption {
         if self.is_forced && !self.is_complete {
             force::keep_only_own(&mut origin);
         }
-        Ok(Found { origin, state })
+        Ok(Found { origin, state, loss: has_old_keys.then_some(OLD_KEYS) })
     }
 
     fn quote(&self, name: &str) -> String {

@@ -158,7 +158,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Reads the files of etcd, and describes its members and the accounts that will get lost. If etcd runs, a copy of its
+    /// Reads the files of etcd, and describes its members and what will get lost. If etcd runs, a copy of its
     /// database goes to a file without a name in `folder`.
     fn read(
         &self,
@@ -173,10 +173,11 @@ impl Run<'_> {
             Err(TryLockError::WouldBlock) => Some(self.read_running(folder, failed)?),
             Err(TryLockError::Error(error)) => return Err(adoption.unreadable(error)),
         };
-        let Found { origin, state } = found.map_or_else(|| adoption.read(), Ok)?;
+        let Found { origin, state, loss } = found.map_or_else(|| adoption.read(), Ok)?;
         adoption.check_current(&origin)?;
         let etcd = state?;
         let mut lines = describe_members(&origin);
+        lines.extend(loss.map(str::to_owned));
         lines.extend(adoption.check_accounts(&etcd, self.accepts_account_loss)?);
         adoption.check_state(&etcd, &self.node)?;
         Ok((origin, etcd, lines))

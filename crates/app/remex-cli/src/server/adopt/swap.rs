@@ -37,7 +37,10 @@ struct OwnData {
 }
 
 pub(super) async fn run(adoption: &Adoption, found: Found, server: &Server) -> Result<(), Failure> {
-    let Found { origin, state } = found;
+    let Found { origin, state, loss } = found;
+    if let Some(loss) = loss {
+        tracing::warn!("{loss}");
+    }
     // The first swapped member must refuse, while the others still run etcd and have a quorum.
     if let (Ok(data), Some(etcd)) = (&state, &server.etcd) {
         for loss in adoption.check_accounts(data, etcd.accepts_account_loss)? {

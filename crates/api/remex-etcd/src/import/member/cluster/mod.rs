@@ -46,7 +46,7 @@ pub(super) fn find_members(
     bucket: BTreeMap<u64, Value>,
     folder: &Path,
 ) -> io::Result<Vec<(Member, MemberRole)>> {
-    let SnapFile { index, roles, described, removed } = read_newest_snapshot(log, folder)?;
+    let SnapFile { index, roles, described, removed, .. } = read_newest_snapshot(log, folder)?;
     let voters = roles.voters.into_iter().map(|id| (id, MemberRole::Voter));
     let learners = roles.learners.into_iter().map(|id| (id, MemberRole::Learner));
     let started = log.entries.iter().filter_map(|entry| Publication::of(&entry.data));
@@ -63,6 +63,12 @@ pub(super) fn find_members(
         cluster.complete(id, Description::of(&row));
     }
     cluster.list()
+}
+
+/// Returns whether users have written keys through the API v2. Some of them may be deleted again.
+pub(super) fn has_old_keys(log: &Log, folder: &Path) -> io::Result<bool> {
+    let snapshot = read_newest_snapshot(log, folder)?;
+    Ok(snapshot.has_old_keys || log.last_old_write > snapshot.index)
 }
 
 /// Like etcd, ignores files that the log does not mention, and uses an earlier snapshot in place of a damaged one.

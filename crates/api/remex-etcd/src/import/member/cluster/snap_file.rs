@@ -17,9 +17,8 @@ use prost::Message;
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use crate::import::member::description::{Description, parse_id};
-
 use crate::import::bolt::damaged;
+use crate::import::member::description::{Description, parse_id};
 use crate::import::member::open_file;
 
 /// The file also has all keys of the API v2.
@@ -64,6 +63,8 @@ pub(super) struct SnapFile {
     pub(super) roles: Roles,
     pub(super) described: BTreeMap<u64, Description>,
     pub(super) removed: BTreeSet<u64>,
+    /// Whether users have keys in the tree.
+    pub(super) has_old_keys: bool,
 }
 
 impl SnapFile {
@@ -83,7 +84,10 @@ impl SnapFile {
 
     fn read_tree(&mut self, tree: &[u8]) -> Option<()> {
         let root = read_field(serde_json::from_slice(tree).ok()?, "Root")?;
-        let cluster = list_children(list_children(root)?.get("0")?)?;
+        let folders = list_children(root)?;
+        let old_keys = folders.get("1").and_then(|folder| list_children(folder));
+        self.has_old_keys = old_keys.is_some_and(|keys| !keys.is_empty());
+        let cluster = list_children(folders.get("0")?)?;
         for (id, member) in list_children(cluster.get("members")?)? {
             let files = list_children(member)?;
             let mut description = Description::of(&read_value(files.get("raftAttributes")?)?);

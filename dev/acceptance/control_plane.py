@@ -2,18 +2,16 @@
 
 import json
 import secrets
-from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 import requests
 
 from dev.acceptance import tools
+from dev.acceptance.api_server import CORE, ApiServer
 from dev.acceptance.cluster import Cluster
-from dev.acceptance.processes import WAIT_SECONDS_MAX, Failure, Process, kill, run, start, wait_for
+from dev.acceptance.processes import WAIT_SECONDS_MAX, Process, kill, run, start, wait_for
 
 URL = "https://127.0.0.1:6443"
-CORE = "/api/v1/namespaces/default"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 
 
@@ -32,14 +30,14 @@ def create_pki() -> Path:
     return pki
 
 
-class ControlPlane:
+class ControlPlane(ApiServer):
     """Starts the programs, and sends requests as an administrator."""
 
     def __init__(self, pki: Path) -> None:
         self._pki = pki
         self._processes: dict[str, Process] = {}
         token = secrets.token_hex()
-        self._session = requests.Session()
+        super().__init__(URL, requests.Session())
         self._session.verify = str(pki / "ca.crt")
         self._session.headers["Authorization"] = f"Bearer {token}"
         Path("tokens.csv").write_text(f"{token},admin,admin,system:masters\n")
@@ -92,38 +90,6 @@ class ControlPlane:
     def kubectl(self, *arguments: str) -> str:
         return run(tools.KUBERNETES / "kubectl", "--kubeconfig=kubeconfig", *arguments)
 
-    def status_of(self, method: str, path: str, body: object = None) -> int:
-        return self._send(method, path, json=body).status_code
-
-    def call(self, method: str, path: str, body: object = None, **query: object) -> requests.Response:
-        """Sends a request that must succeed."""
-        response = self._send(method, path, json=body, params=query, stream="watch" in query)
-        if not response.ok:
-            raise Failure(f"{method} {path}: {response.status_code} {response.text[:500]}")
-        return response
-
-    def get(self, path: str, **query: object) -> Any:
-        return self.call("GET", path, **query).json()
-
-    def get_protobuf(self, path: str) -> bytes:
-        response = self._send("GET", path, headers={"Accept": "application/vnd.kubernetes.protobuf"})
-        if not response.ok:
-            raise Failure(f"GET {path}: {response.status_code} {response.content[:500]!r}")
-        return response.content
-
-    def create(self, path: str, name: str, **fields: object) -> Any:
-        return self.call("POST", path, {"metadata": {"name": name}, **fields}).json()
-
-    def list_names(self, path: str, **query: object) -> list[str]:
-        return names_in(self.get(path, **query))
-
-    def watch(self, path: str) -> Iterator[tuple[str, str]]:
-        """Starts a watch now, and returns the type and the object name of each later event."""
-        version = self.get(path, limit=1)["metadata"]["resourceVersion"]
-        response = self.call("GET", path, watch=1, resourceVersion=version)
-        events = map(json.loads, response.iter_lines())
-        return ((event["type"], event["object"]["metadata"].get("name", str(event))) for event in events)
-
     def deploy(self, name: str, replicas: int) -> None:
         """Creates a deployment, and waits for its pods. They never run, because there is no kubelet."""
         labels = {"app": name}
@@ -135,12 +101,5 @@ class ControlPlane:
             lambda: len(self.list_names(f"{CORE}/pods", labelSelector=f"app={name}")) == replicas,
         )
 
-    def _send(self, method: str, path: str, **options: Any) -> requests.Response:
-        return self._session.request(method, URL + path, timeout=WAIT_SECONDS_MAX, **options)
-
     def _start(self, program: str, *options: str) -> None:
         self._processes[program] = start(program, tools.KUBERNETES / program, *options)
-
-
-def names_in(page: Any) -> list[str]:
-    return [item["metadata"]["name"] for item in page["items"]]

@@ -10,8 +10,9 @@ from pathlib import Path
 
 import requests
 
+from dev.acceptance.api_server import CORE, names_in
 from dev.acceptance.cluster import Cluster
-from dev.acceptance.control_plane import CORE, DEPLOYMENTS, ControlPlane, create_pki, names_in
+from dev.acceptance.control_plane import DEPLOYMENTS, ControlPlane, create_pki
 from dev.acceptance.processes import Failure, expect, wait_for
 from dev.acceptance.trial import Trial
 

@@ -18,8 +18,9 @@ from typing import Any
 
 import requests
 
+from dev.acceptance.api_server import CORE
 from dev.acceptance.cluster import Cluster
-from dev.acceptance.control_plane import CORE, ControlPlane, create_pki
+from dev.acceptance.control_plane import ControlPlane, create_pki
 from dev.acceptance.processes import WAIT_SECONDS_MAX, Failure, expect, run, wait_for
 from dev.acceptance.trial import Trial
 

@@ -9,8 +9,9 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from dev.acceptance.api_server import CORE
 from dev.acceptance.cluster import Cluster
-from dev.acceptance.control_plane import CORE, DEPLOYMENTS, ControlPlane, create_pki
+from dev.acceptance.control_plane import DEPLOYMENTS, ControlPlane, create_pki
 from dev.acceptance.processes import WAIT_SECONDS_MAX, Failure, expect, run, wait_for
 from dev.acceptance.trial import Trial
 

@@ -1,19 +1,17 @@
 """Moves a running control plane of Kubernetes from etcd to Remex and back, with the steps of the guide."""
 
-import itertools
 import json
 import re
-import time
 from base64 import b64decode
 from collections.abc import Callable
-from contextlib import suppress
 from pathlib import Path
-from threading import Thread
 from typing import Any
 
+from dev.acceptance.api_clients import CONFIG_MAPS, Clients
+from dev.acceptance.api_server import CORE
 from dev.acceptance.cluster import REAL_ETCD, Cluster, Node, Store
-from dev.acceptance.control_plane import CORE, DEPLOYMENTS, ControlPlane, create_pki
-from dev.acceptance.processes import WAIT_SECONDS_MAX, Failure, expect, wait_for
+from dev.acceptance.control_plane import DEPLOYMENTS, ControlPlane, create_pki
+from dev.acceptance.processes import WAIT_SECONDS_MAX, expect, wait_for
 from dev.acceptance.trial import Trial
 
 KINDS = (
@@ -21,41 +19,6 @@ KINDS = (
     "roles,rolebindings,clusterroles,clusterrolebindings,customresourcedefinitions,feathers"
 )
 FEATHERS = "/apis/birds.test/v1/feathers"
-CONFIG_MAPS = f"{CORE}/configmaps"
-PAUSE_SECONDS = 0.05
-
-
-class Clients:
-    """A client that creates objects, and one that watches them. Both run until the judge ends."""
-
-    def __init__(self, api: ControlPlane) -> None:
-        self._api = api
-        self._numbers = itertools.count()
-        # Both have the resource version for each name.
-        self.acknowledged: dict[str, str] = {}
-        self.watched: dict[str, str] = {}
-        self.lists = 0
-        for work in [self._write, self._watch]:
-            Thread(target=repeat, args=[work], daemon=True).start()
-
-    def wait_for_writes(self) -> None:
-        count = len(self.acknowledged) + 10
-        wait_for("further writes", lambda: len(self.acknowledged) >= count)
-
-    def _write(self) -> None:
-        self.acknowledged |= versions_of([self._api.create(CONFIG_MAPS, f"written-{next(self._numbers)}")])
-
-    def _watch(self) -> None:
-        page = self._api.get(CONFIG_MAPS)
-        self.watched = versions_of(page["items"])
-        self.lists += 1
-        stream = self._api.call(
-            "GET", CONFIG_MAPS, watch=1, resourceVersion=page["metadata"]["resourceVersion"]
-        )
-        for event in map(json.loads, stream.iter_lines()):
-            if event["type"] == "ERROR":
-                return
-            self.watched |= versions_of([event["object"]])
 
 
 def judge(trial: Trial) -> None:
@@ -69,10 +32,12 @@ def judge(trial: Trial) -> None:
         api.start_controllers()
         define_custom_resource(api)
         populate(api, "first")
-        clients = Clients(api)
+        clients = Clients(api, "written", pause_seconds=0.05)
         members = cluster.etcdctl("member", "list")
 
         check_move(trial, api, cluster, clients, lambda: swap_in_turn(cluster, trial.store, clients))
+        with trial.check("the watcher continues after the swap without listing again"):
+            expect(clients.lists, 1)
         with trial.check("the members keep their ids, names and URLs"):
             expect(cluster.etcdctl("member", "list"), members)
         check_move(trial, api, cluster, clients, lambda: go_back(cluster))
@@ -149,21 +114,10 @@ def check_move(
         populate(api, store)
 
 
-def repeat(work: Callable[[], None]) -> None:
-    while True:
-        with suppress(Failure, OSError):
-            work()
-        time.sleep(PAUSE_SECONDS)
-
-
 def stop(node: Node) -> None:
     if node.process:
         node.process.terminate()
         node.process.wait(WAIT_SECONDS_MAX)
-
-
-def versions_of(items: list[Any]) -> dict[str, str]:
-    return {item["metadata"]["name"]: item["metadata"]["resourceVersion"] for item in items}
 
 
 def get_stored_versions(cluster: Cluster, prefix: str) -> dict[str, str]:

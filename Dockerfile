@@ -1,15 +1,16 @@
 # syntax=docker/dockerfile:1
 #
 # The image of a node. Build it with BuildKit or Podman: docker build -t remex . See docs/how-to/deploy/docker.md.
+# With --target etcd, the image takes the place of etcd's, for example under kubeadm. See docs/how-to/move-from-etcd.md.
 #
 # The base image contains the C libraries that the program needs, and the package ca-certificates for
-# backups to S3, but no shell. Both stages use the same Debian release, so that the C library of the base
+# backups to S3, but no shell. All stages use the same Debian release, so that the C library of the base
 # image is new enough.
 
 ARG RUST_VERSION=1.95
 ARG DEBIAN_RELEASE=trixie
 
-FROM rust:${RUST_VERSION}-${DEBIAN_RELEASE} AS build
+FROM docker.io/library/rust:${RUST_VERSION}-${DEBIAN_RELEASE} AS build
 WORKDIR /src
 COPY Cargo.toml Cargo.lock ./
 COPY crates crates
@@ -24,9 +25,10 @@ RUN --mount=type=cache,target=/usr/local/cargo/registry \
     REMEX_COMMIT=${REVISION} cargo build --locked --release --package remex-cli \
     && install --directory --mode 0755 /image/usr/local/bin \
     && strip --strip-debug -o /image/usr/local/bin/remex target/release/remex \
+    && ln --symbolic remex /image/usr/local/bin/etcd \
     && install --directory --mode 0700 /image/var/lib/remex
 
-FROM gcr.io/distroless/cc-debian13:nonroot
+FROM gcr.io/distroless/cc-debian13:nonroot AS base
 ARG VERSION=0.5.0
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="Remex" \
@@ -35,6 +37,20 @@ LABEL org.opencontainers.image.title="Remex" \
       org.opencontainers.image.version="${VERSION}" \
       org.opencontainers.image.revision="${REVISION}"
 
+# Under the name etcd, the program is `remex as etcd`. This image has no REMEX_* variable, so that the options
+# of etcd decide everything.
+FROM base AS etcd
+# COPY keeps a link only inside a directory.
+COPY --from=build /image/usr/local/bin /usr/local/bin
+EXPOSE 2379 2380
+WORKDIR /var/lib/etcd
+# The manifest of kubeadm names no user, and only root can read its private keys and etcd's data.
+# hadolint ignore=DL3002
+USER 0:0
+CMD ["/usr/local/bin/etcd"]
+
+# The last stage is the default.
+FROM base AS remex
 COPY --from=build /image/usr/local/bin/remex /usr/local/bin/remex
 # A new volume gets the owner of this directory, so that the node can write without being root.
 COPY --from=build --chown=65532:65532 /image/var/lib/remex /var/lib/remex

@@ -5,6 +5,7 @@ import importlib
 import os
 import pkgutil
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -12,27 +13,48 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from dev.acceptance import judges, tools
-from dev.acceptance.cluster import Store
+from dev.acceptance.tools import REPOSITORY
 from dev.acceptance.trial import Trial
 
-REPOSITORY = Path(__file__).resolve().parents[2]
 JUDGES = [module.name.replace("_", "-") for module in pkgutil.iter_modules(judges.__path__)]
+# These judges run real kubelets, which is too slow for CI. They run only if they are named.
+NODE_JUDGES = ["kubelet"]
 # These judges use the native API, which etcd does not have.
 REMEX_JUDGES = ["kubernetes-objects", "kubernetes-undo", "etcdutl", "python-client", "schemathesis"]
+REMEX_JUDGES += NODE_JUDGES
 # The tests of these libraries sleep for fixed times, so they and their nodes get the processor first.
 SUITES = ["etcd-client", "etcd3", "etcd3gw", "tooz"]
 JUDGE_SECONDS_MAX = 900
+NODE_JUDGE_SECONDS_MAX = 3600
+KEEP_SECONDS_MAX = 10800
 LOG_LINES_SHOWN = 10
 
 
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="dev/acceptance/run", description=__doc__)
-    parser.add_argument("judges", nargs="*", metavar="JUDGE", help=f"{', '.join(JUDGES)} [default: all]")
+    parser.add_argument(
+        "judges",
+        nargs="*",
+        metavar="JUDGE",
+        help=f"{', '.join(JUDGES)} [default: all but {', '.join(NODE_JUDGES)}]",
+    )
     parser.add_argument("--store", choices=["remex", "etcd"], default="remex")
     parser.add_argument("--program", type=Path, help="the program of the store [default for etcd: 3.5.1]")
     parser.add_argument("--timed", action="store_true", help="also check speed, one judge at a time")
     parser.add_argument("--fuzz", type=int, metavar="SECONDS", help="the time for each run of Schemathesis")
     parser.add_argument("--jobs", type=int, default=3, help="judges that run at the same time [default: 3]")
+    parser.add_argument(
+        "--etcd",
+        type=Path,
+        default=tools.ETCD_FOR_KUBEADM,
+        metavar="DIR",
+        help="the folder with etcd, etcdctl and etcdutl for the judge kubelet [default: those of Debian 13]",
+    )
+    parser.add_argument(
+        "--keep-after",
+        metavar="STEP",
+        help="end the judge kubelet after this step or an error, and leave its nodes running until Ctrl-C",
+    )
     parser.add_argument("--isolated-with-logs", type=Path, help=argparse.SUPPRESS)
     options = parser.parse_args()
     for unknown in set(options.judges) - set(JUDGES):
@@ -41,6 +63,9 @@ def parse_options() -> argparse.Namespace:
         parser.error(f"{' and '.join(REMEX_JUDGES)} need --store remex")
     if options.store == "remex" and not options.program:
         parser.error("--store remex needs --program, for example target/release/remex")
+    if options.keep_after and (len(options.judges) != 1 or options.judges[0] not in NODE_JUDGES):
+        parser.error(f"--keep-after needs exactly one judge with nodes: {', '.join(NODE_JUDGES)}")
+    options.etcd = options.etcd.resolve()
     options.program = (options.program or tools.ETCD_3_5 / "etcd").resolve()
     if not os.access(options.program, os.X_OK):
         parser.error(f"{options.program} is not a program")
@@ -49,10 +74,16 @@ def parse_options() -> argparse.Namespace:
     return options
 
 
+def limit_seconds(judge: str, options: argparse.Namespace) -> int:
+    if judge in NODE_JUDGES:
+        return KEEP_SECONDS_MAX if options.keep_after else NODE_JUDGE_SECONDS_MAX
+    return JUDGE_SECONDS_MAX + 2 * int(options.fuzz or 0)
+
+
 def run_isolated(judge: str, options: argparse.Namespace) -> tuple[bool, str]:
     """Runs this program again for one judge. Returns whether the judge passed, and its summary line."""
     logs = Path(tempfile.mkdtemp(prefix=f"remex-{judge}-"))
-    seconds = JUDGE_SECONDS_MAX + 2 * (options.fuzz or 0)
+    seconds = limit_seconds(judge, options)
     command = [
         *(["nice", "--adjustment=-10"] if judge in SUITES else []),
         *[".ci/isolated", "unshare", "--pid", "--fork", "--kill-child", "--mount-proc"],
@@ -61,6 +92,8 @@ def run_isolated(judge: str, options: argparse.Namespace) -> tuple[bool, str]:
         *[sys.executable, "-B", "-m", "dev.acceptance", judge, "--isolated-with-logs", str(logs)],
         *["--store", options.store, "--program", options.program, *(["--timed"] if options.timed else [])],
         *([f"--fuzz={options.fuzz}"] if options.fuzz else []),
+        *([f"--keep-after={options.keep_after}"] if options.keep_after else []),
+        f"--etcd={options.etcd}",
     ]
     # Variables such as ETCD_NAME or HTTP_PROXY must not change the result.
     variables = {"PATH": f"{tools.ETCD_3_5}:{os.environ['PATH']}", "LANG": "C.UTF-8"}
@@ -80,7 +113,7 @@ def run_here(judge: str, options: argparse.Namespace) -> bool:
     os.chdir(tempfile.gettempdir())
     os.environ["HOME"] = tempfile.mkdtemp()
     Path("logs").symlink_to(options.isolated_with_logs)
-    trial = Trial(judge, Store(options.store, options.program), options.timed, options.fuzz)
+    trial = Trial(judge, options)
     trial.run(importlib.import_module(f"{judges.__name__}.{judge.replace('-', '_')}").judge)
     print(trial.summarize())
     return not trial.failed
@@ -90,9 +123,13 @@ def main() -> bool:
     options = parse_options()
     if options.isolated_with_logs:
         return run_here(options.judges[0], options)
-    chosen = options.judges or [it for it in JUDGES if options.store == "remex" or it not in REMEX_JUDGES]
+    left_out = NODE_JUDGES if options.store == "remex" else REMEX_JUDGES
+    chosen = options.judges or [it for it in JUDGES if it not in left_out]
     if subprocess.run([REPOSITORY / "dev/acceptance/install", *chosen], stdout=subprocess.DEVNULL).returncode:
         return False
+    if options.keep_after:
+        # Ctrl-C also reaches the judge, which then removes its nodes and prints its summary.
+        signal.signal(signal.SIGINT, lambda *_: None)
     with ThreadPoolExecutor(1 if options.timed else options.jobs) as pool:
         results = list(pool.map(lambda judge: run_isolated(judge, options), chosen))
     print(*(summary for _, summary in results), sep="\n")

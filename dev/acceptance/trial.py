@@ -5,6 +5,7 @@ import textwrap
 import time
 import tomllib
 import traceback
+from argparse import Namespace
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -18,11 +19,13 @@ DIFFERENCES = tomllib.loads(Path(__file__).with_name("differences.toml").read_te
 class Trial:
     """One run of one judge against one store."""
 
-    def __init__(self, judge: str, store: Store, timed: bool, fuzz_seconds: int | None) -> None:
+    def __init__(self, judge: str, options: Namespace) -> None:
         self.judge = judge
-        self.store = store
-        self.timed = timed
-        self.fuzz_seconds = fuzz_seconds
+        self.store = Store(options.store, options.program)
+        self.timed: bool = options.timed
+        self.fuzz_seconds: int | None = options.fuzz
+        self.etcd_programs: Path = options.etcd
+        self.keep_after: str | None = options.keep_after
         self.notes: list[str] = []
         self.passed = 0
         self.known = 0
@@ -61,6 +64,10 @@ class Trial:
             if self.store.name in entry["stores"] and name in entry["checks"] and entry["symptom"] in failure:
                 return str(entry["reason"])
         return None
+
+    def announce(self, step: str) -> None:
+        """Shows the progress of a judge that runs for many minutes."""
+        sys.stderr.write(f"{self.judge}: {time.monotonic() - self._started:4.0f} s: {step}\n")
 
     def report(self, heading: str, details: str) -> None:
         sys.stderr.write(f"{self.judge}: {heading}\n{textwrap.indent(details.strip(), '    ')}\n")

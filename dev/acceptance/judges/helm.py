@@ -11,9 +11,9 @@ from dev.acceptance.cluster import Cluster
 from dev.acceptance.control_plane import ControlPlane, create_pki
 from dev.acceptance.processes import expect, run, wait_for
 from dev.acceptance.stateful_set import StatefulSet
+from dev.acceptance.tools import REPOSITORY
 from dev.acceptance.trial import Trial
 
-REPOSITORY = Path(__file__).resolve().parents[3]
 DEPLOY = REPOSITORY / "deploy"
 CHART = str(DEPLOY / "helm/remex")
 RELEASE = "8e65259d"

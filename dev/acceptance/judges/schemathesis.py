@@ -11,9 +11,9 @@ from openapi_spec_validator import validate
 
 from dev.acceptance.openapi.node import PORT, SPARE_PORT, URL, send, serve
 from dev.acceptance.processes import Failure, expect, log_of, start
+from dev.acceptance.tools import REPOSITORY
 from dev.acceptance.trial import Trial
 
-REPOSITORY = Path(__file__).resolve().parents[3]
 QUICK = ["--seed=1", "--phases=examples,fuzzing", "--max-examples=5"]
 
 

@@ -61,6 +61,7 @@ const STEPS: &[(&str, Step)] = &[
     ("acceptance", |it| {
         acceptance(&["--timed", "--seed", &first_seed()?, "--operations", it.operations])
     }),
+    ("kubelet", |_| acceptance(&["kubelet", "--timed"])),
     ("frames", |it| {
         test(
             "false frames",

@@ -37,7 +37,7 @@ pub(super) fn announce(
     addresses: &Addresses,
 ) {
     let (admin, peers) = (node.admin(), node.peer_address());
-    let text = banner(config, peers, addresses);
+    let text = banner(config, peers, addresses, admin.maintenance().mirror.is_some());
     let address = config.peer_advertise.clone().unwrap_or_else(|| peers.to_string());
     // The only voter of a cluster does not wait for other nodes.
     let is_alone = admin.cluster().quorum.voters == 1;
@@ -142,7 +142,7 @@ pub(super) fn client_url(address: SocketAddr) -> String {
 }
 
 /// Returns the text that a node prints once it serves.
-fn banner(config: &Config, peers: SocketAddr, addresses: &Addresses) -> String {
+fn banner(config: &Config, peers: SocketAddr, addresses: &Addresses, is_mirror: bool) -> String {
     let Config { client_url: url, data_dir, .. } = config;
     let data_dir = data_dir.canonicalize().unwrap_or_else(|_| data_dir.clone());
     let tls = config.security.tls.as_ref().filter(|_| url.starts_with("https://"));
@@ -155,12 +155,19 @@ fn banner(config: &Config, peers: SocketAddr, addresses: &Addresses) -> String {
         listening.push_str(&format!("  {}  {url}\n", protocol.name));
         examples.push_str(&format!("  {}{cacert}\n", (protocol.example)(&url)));
     }
+    // A mirror would refuse the examples, which write.
+    let examples = match is_mirror {
+        true => format!("  {program} status{option}\n"),
+        false => format!(
+            "  curl{cacert} -X PUT {url}/v1/kv/hello -d '\"world\"'\n  {program} get hello{option}\n\
+             {examples}"
+        ),
+    };
     let stop = if io::stdout().is_terminal() { "Ctrl-C stops the node.\n" } else { "" };
     format!(
         "Remex {} serves {url}\n  data   {}\n  peers  {peers}\n{listening}\
          Console: {url}/console/\n\
-         Try:\n  curl{cacert} -X PUT {url}/v1/kv/hello -d '\"world\"'\n  {program} get hello{option}\n\
-         {examples}{stop}",
+         Try:\n{examples}{stop}",
         env!("CARGO_PKG_VERSION"),
         data_dir.display(),
     )

@@ -119,6 +119,10 @@ fn mirror_needs_only_read_access_and_keeps_its_history_after_a_compaction() {
     assert_eq!(keys_at(remex, 4), before);
     assert_eq!(keys_at(remex, 7), contents(source, &format!(" --rev 7{root}")).1);
     assert!(try_etcdctl(remex, "get /a --rev 5").unwrap_err().contains("compacted"));
+    // Only the compaction ends this watch.
+    let mut watch = new_command("etcdctl");
+    watch.args([&format!("--endpoints={remex}"), "watch", "/a", "--rev", "4"]);
+    assert_eq!(String::from_utf8_lossy(&watch.output().unwrap().stdout), "PUT\n/a\n2\n");
     assert!(run_on(node, &["doctor"]).stdout.contains("between the revisions 4 and 7"));
     wait::until("the end of the lease", || !etcdctl(remex, "lease list").contains(&lease));
 }

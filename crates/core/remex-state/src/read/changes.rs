@@ -90,6 +90,11 @@ impl ChangedKeys {
         Ok(Some(Self { lines, through: revision }))
     }
 
+    /// Returns the page of a revision without changes.
+    pub(super) fn none(revision: Revision) -> Self {
+        Self { lines: Vec::new(), through: revision }
+    }
+
     /// Returns whether the page is one revision that takes long to read.
     pub fn is_long(&self) -> bool {
         self.lines.get(LONG_CHANGES_MIN).is_some_and(|line| line.revision == self.lines[0].revision)

@@ -104,8 +104,8 @@ impl<E: Engine> State<E> {
         Ok(ChangedKeys::find(&ChangeLog(&self.layers), ranges, after, last, changes_max)?)
     }
 
-    /// Returns the changed keys of a revision if it is the oldest readable one of these ranges. Their previous records are
-    /// gone. Returns `None` for other revisions, and if the keys are not stored either.
+    /// Returns the changed keys of a revision if it is the oldest readable one of these ranges, or ends the gap of a mirror.
+    /// Their previous records are gone. Returns `None` for other revisions, and if the keys are not stored either.
     ///
     /// # Errors
     /// Returns an error if the engine fails.
@@ -114,7 +114,15 @@ impl<E: Engine> State<E> {
         ranges: &[KeyRange],
         revision: Revision,
     ) -> Result<Option<ChangedKeys>, Fatal> {
-        if ranges.iter().map(|range| self.oldest_in(range)).max() != Some(revision) {
+        let oldest = ranges.iter().map(|range| self.oldest_in(range)).max();
+        let gap = self.tables.mirror.gap_at(Revision(revision.get().saturating_sub(1)));
+        if gap.is_some_and(|gap| gap.next == revision)
+            && (oldest..=Some(self.revision())).contains(&Some(revision))
+        {
+            let found = ChangedKeys::find_at(&ChangeLog(&self.layers), ranges, revision)?;
+            return Ok(Some(found.unwrap_or(ChangedKeys::none(revision))));
+        }
+        if oldest != Some(revision) {
             return Ok(None);
         }
         ChangedKeys::find_at(&ChangeLog(&self.layers), ranges, revision)

@@ -184,6 +184,7 @@ impl Timeline<'_> {
         match self.check_not_skipped(position) {
             // A watch may start with the first revision after the gap.
             Err(ReadError::RolledBack { next, .. }) if next == position.next() => Ok(()),
+            Err(ReadError::NotMirrored(gap)) if gap.next == position.next() => Ok(()),
             checked => checked,
         }
     }

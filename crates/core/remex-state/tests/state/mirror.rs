@@ -200,6 +200,8 @@ fn interrupted_copy_leaves_one_gap_and_the_history_before_it() {
         }
         assert_eq!((store.watch(10).unwrap(), store.watch(30).unwrap()), (vec![11], vec![31]));
         assert!(matches!(store.watch(11), Err(ReadError::NotMirrored(_))));
+        let first = store.state.changed_keys_of_oldest(&[KeyRange::all()], Revision(30)).unwrap();
+        assert_eq!(first.unwrap().read(|| &store.state, false).unwrap().changes.len(), 1);
         store.reopen();
     }
 }

@@ -71,6 +71,8 @@ struct Reader {
     id: i64,
     serial: u64,
     watcher: Box<dyn Watcher>,
+    /// An error that has followed the last changes. It must not remove the watch before the caller has sent them.
+    failure: Option<Error>,
 }
 
 struct Read {
@@ -120,7 +122,7 @@ impl<T> WatchSet<T> {
         self.next_serial += 1;
         let serial = self.next_serial;
         self.members.insert(id, Member { data, serial, progress: None, interrupt: None });
-        self.start(Reader { id, serial, watcher });
+        self.start(Reader { id, serial, watcher, failure: None });
     }
 
     /// Ends a watch. Returns whether it has existed.
@@ -207,6 +209,9 @@ impl Reader {
         progress: Option<Revision>,
         interrupted: oneshot::Receiver<()>,
     ) -> Read {
+        if let Some(error) = self.failure.take() {
+            return Read { reader: self, revisions: Vec::new(), has_arrived: Err(error) };
+        }
         let mut next = tokio::select! {
             biased;
             _ = interrupted => None,
@@ -217,7 +222,11 @@ impl Reader {
             match next {
                 None => break Ok(false),
                 Some(Ok(None)) => break Ok(true),
-                Some(Err(error)) => break Err(error),
+                Some(Err(error)) if revisions.is_empty() => break Err(error),
+                Some(Err(error)) => {
+                    self.failure = Some(error);
+                    break Ok(false);
+                }
                 Some(Ok(Some(changes))) => {
                     bytes += changes.bytes();
                     revisions.push(changes);

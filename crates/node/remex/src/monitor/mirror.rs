@@ -59,7 +59,7 @@ fn of_health(mirror: &Mirror, node: &NodeContext) -> Option<Finding> {
         ),
         Health::Diverged => (
             "mirror_diverged",
-            format!("The mirror has another history than etcd, and is {lag} old"),
+            format!("The mirror no longer matches etcd, and was last in sync {lag} ago"),
             format!(
                 "It has stopped because {problem}. It keeps its history, which may have writes \
                  that etcd has lost. To follow this etcd, start a new mirror on other ports:"

@@ -305,9 +305,9 @@ impl<'a> Mirror<'a> {
                 self.checked_lease = None;
             }
             Error::Target(status) if status.code() == Code::FailedPrecondition => {
-                if self.store.read().await.is_ok() {
-                    self.store.check_claim()?;
-                }
+                // A read that fails leaves the last state, in which this importer had the claim.
+                self.store.read().await.ok();
+                self.store.check_claim()?;
             }
             Error::Target(_) => self.store.link.disconnect(),
             _ => {}

@@ -57,7 +57,7 @@ export function overview(main, _params, signal) {
  * @returns {HTMLElement}
  */
 function showFinding({ severity, title, detail, fix }) {
-  const needsEndpoint = /^remex (auth|backup|cluster|health|settings) /.test(fix) && !fix.startsWith('remex health --wait -e ');
+  const needsEndpoint = /^remex (auth|backup|cluster|health|import|settings|status)\b/.test(fix) && !fix.startsWith('remex health --wait -e ');
   return h('div', { class: 'finding' }, h('p', {}, h('strong', {}, title), ' ', severity === 'critical' && badge(severity, 'bad')), h('p', {}, prose(detail)),
     command(needsEndpoint ? forThisNode(fix) : fix));
 }

@@ -1,11 +1,13 @@
 //! `remex import --mirror` and `--end-mirror`.
 
+use remex_client::Call;
 use remex_etcd::import::{Error, Link, Mirror, Start};
 use remex_etcd::proto::MirrorResponse;
 
 use super::report::{self, Reporter};
-use crate::commands::cluster::status::mirror::describe_time;
+use crate::commands::cluster::status::mirror::{MirrorStatus, describe_time};
 use crate::options::Globals;
+use crate::session::Session;
 use crate::stop::{Input, Stop};
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
@@ -47,6 +49,18 @@ pub(super) async fn run(
         }
         Err(error) => Err(report::mirror_failure(error, globals)),
     }
+}
+
+/// Fails if the cluster is known to be a mirror. Its own refusal would come with the advice to repeat the import.
+pub(super) async fn check_writable(globals: &Globals) -> Result<(), Failure> {
+    let response = Session::open(globals)?.send(&Call::read("/v1/cluster")).await;
+    if !response.ok().as_ref().and_then(MirrorStatus::read).is_some_and(|it| it.read_only) {
+        return Ok(());
+    }
+    Err(Failure::new(Exit::Protected, "this cluster is a read-only mirror of etcd").hint(format!(
+        "to continue the mirror, use --mirror; to make it an ordinary store: {}",
+        globals.suggest("import --end-mirror")
+    )))
 }
 
 /// Makes a mirror an ordinary store.

@@ -295,6 +295,7 @@ impl Import {
         let accounts = KeptAccounts::of(snapshot);
         lost_accounts::check(&accounts.losses, self.accept_account_loss)?;
         if self.data_dir.is_none() {
+            mirror::check_writable(globals).await?;
             let mut needed = accounts.cluster_version();
             if self.follow && version::allows_mirror(globals).await {
                 needed = needed.max(ClusterVersion::MIRRORS);

@@ -12,7 +12,7 @@ use crate::terminal::output;
 pub(crate) struct MirrorStatus {
     state: String,
     source: String,
-    read_only: bool,
+    pub(crate) read_only: bool,
     revision: u64,
     lag_revisions: u64,
     lag_ms: u64,
@@ -64,7 +64,11 @@ impl MirrorStatus {
             _ => Some(output::on_a_line(problem, TEXT_MAX)),
         };
         let (lag, doctor) = (describe_time(self.lag_ms), globals.suggest("doctor"));
-        let lag = cause.map(|it| format!("the mirror is {lag} behind etcd: {it}; see: {doctor}"));
+        let state = match self.state.as_str() {
+            "diverged" => "has stopped".to_owned(),
+            _ => format!("is {lag} behind etcd"),
+        };
+        let lag = cause.map(|cause| format!("the mirror {state}: {cause}; see: {doctor}"));
         let gaps = self.gaps.iter().map(|Gap { after, before }| {
             format!(
                 "the history has a gap between the revisions {after} and {before}, which etcd \

@@ -130,7 +130,7 @@ function showMirror({ state, source, read_only, revision, lag_revisions, lag_ms,
 function showFrame() {
   const main = h('main', { tabindex: -1 });
   const [status, alert] = [h('a', { href: link('overview') }), h('div', { class: 'connection', role: 'alert' })];
-  const mirror = h('div', { class: 'mirror' });
+  const mirror = h('aside', { class: 'mirror', 'aria-label': 'Mirror of etcd' });
   const pages = PAGES.filter((page) => !page.needsRoot || isRoot());
   const links = pages.map(({ name, title }) => h('a', { href: link(name) }, icon(name), title));
   const menu = button(icon('menu'), () => set(menu, { 'aria-expanded': String(menu.ariaExpanded !== 'true') }),

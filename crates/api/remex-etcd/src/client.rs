@@ -10,7 +10,7 @@ use http::header::{CONTENT_TYPE, TE};
 use http::uri::{Authority, Scheme};
 use http::{HeaderMap, HeaderName, HeaderValue, Request, Uri};
 use percent_encoding::percent_decode;
-use remex_tls::{ClientTls, connect_tcp};
+use remex_tls::{ClientTls, connect_tcp, explain_refusal};
 use tokio::io::BufReader;
 
 use crate::frame::{self, Encode, PREFIX_BYTES};
@@ -51,7 +51,10 @@ impl Client {
         let (scheme, stream) = match tls {
             Some(tls) => {
                 let host = authority.host().trim_matches(['[', ']']);
-                (Scheme::HTTPS, tls.connect_http2(host, socket).await.map_err(unavailable)?)
+                let stream = tls.connect_http2(host, socket).await.map_err(|error| {
+                    explain_refusal(&error).map_or_else(|| unavailable(error), unavailable)
+                })?;
+                (Scheme::HTTPS, stream)
             }
             None => (Scheme::HTTP, socket.into()),
         };

@@ -17,7 +17,9 @@ use x509_parser::certificate::X509Certificate;
 
 use crate::certificate::{CLOCK_TOLERANCE, NODE_UNIT, parse_x509};
 use crate::files::{self, Chain};
-use crate::{Certificate, Error, Files, Kind, Subject, failed, nonce, pem, signing, validation};
+use crate::{
+    Certificate, Error, Files, Kind, Subject, failed, nonce, pem, private_key, signing, validation,
+};
 
 /// Validity of a new CA, and the longest validity of other certificates.
 pub const CA_VALIDITY: Duration = Duration::from_secs(3650 * 86_400);
@@ -134,8 +136,8 @@ impl Authority {
         let token_key = hmac::Key::new(hmac::HMAC_SHA256, der.secret_der());
         let mut cas = trusted.iter().filter_map(|der| Some((der, parse_x509(der).ok()?)));
         // Only the certificate shows which type an unsupported key has.
-        let key = pem::load_key(der, key_file).map_err(|error| {
-            let cause = cas.find_map(|(_, ca)| validation::check_key(&ca).err());
+        let key = private_key::load(&der, key_file).map_err(|error| {
+            let cause = cas.find_map(|(_, ca)| validation::check_signing_key(&ca).err());
             cause.map_or(error, |cause| cause.context(format!("cannot use {file}")))
         })?;
         let public_key = key.public_key().map(|it| it.to_vec());

@@ -56,8 +56,28 @@ impl ClientTls {
     /// # Errors
     /// Fails if a file is invalid, or the key does not belong to the certificate.
     pub fn load(cacert: Option<&Path>, identity: Option<(&Path, &Path)>) -> Result<Self, Error> {
+        Self::read(cacert, identity, false)
+    }
+
+    /// Like [`ClientTls::load`], for a client of etcd. It accepts the same certificates as `etcdctl`.
+    ///
+    /// # Errors
+    /// See [`ClientTls::load`].
+    #[doc(hidden)]
+    pub fn load_foreign(
+        cacert: Option<&Path>,
+        identity: Option<(&Path, &Path)>,
+    ) -> Result<Self, Error> {
+        Self::read(cacert, identity, true)
+    }
+
+    fn read(
+        cacert: Option<&Path>,
+        identity: Option<(&Path, &Path)>,
+        is_foreign: bool,
+    ) -> Result<Self, Error> {
         let identity = identity.map(|(cert, key)| (cert.to_owned(), key.to_owned()));
-        let files = ClientFiles { cacert: cacert.map(Path::to_owned), identity };
+        let files = ClientFiles { cacert: cacert.map(Path::to_owned), identity, is_foreign };
         let certificates = files.read()?;
         let config = Arc::new(files.configure(&certificates)?);
         let loaded = Mutex::new((certificates, config));

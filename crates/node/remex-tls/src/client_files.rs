@@ -10,8 +10,9 @@ use rustls::sign::SingleCertAndKey;
 use crate::certificate::parse_x509;
 use crate::certificate::roots;
 use crate::files::Chain;
+use crate::foreign::trust::ForeignTrust;
 use crate::verifier::client_builder;
-use crate::{Error, failed, pem, validation};
+use crate::{Error, failed, foreign, pem, validation};
 
 /// The files with the public CAs on Debian, Red Hat, and macOS or Alpine.
 const SYSTEM_FILES: [&str; 3] =
@@ -21,6 +22,8 @@ const SYSTEM_FILES: [&str; 3] =
 pub(crate) struct ClientFiles {
     pub(crate) cacert: Option<PathBuf>,
     pub(crate) identity: Option<(PathBuf, PathBuf)>,
+    /// Whether the server is etcd, so that the rules of Go apply.
+    pub(crate) is_foreign: bool,
 }
 
 /// The certificates in [`ClientFiles`]. A new key always comes with a new certificate.
@@ -32,7 +35,8 @@ pub(crate) struct Certificates {
 
 impl ClientFiles {
     pub(crate) fn read(&self) -> Result<Certificates, Error> {
-        let trusted = self.cacert.as_deref().map(pem::read_chain).transpose()?;
+        let read_cas = if self.is_foreign { pem::read_foreign_cas } else { pem::read_chain };
+        let trusted = self.cacert.as_deref().map(read_cas).transpose()?;
         let own = self.identity.as_ref().map(|(cert, _)| pem::read_chain(cert)).transpose()?;
         Ok(Certificates { trusted, own: own.unwrap_or_default() })
     }
@@ -40,9 +44,19 @@ impl ClientFiles {
     /// Reads the key, which must belong to the client certificate.
     pub(crate) fn configure(&self, certificates: &Certificates) -> Result<ClientConfig, Error> {
         let trusted = certificates.trusted.clone().unwrap_or_else(system_authorities);
-        let builder = client_builder().with_root_certificates(roots(&trusted));
+        let builder = if self.is_foreign {
+            let verifier = Arc::new(ForeignTrust::new(&trusted));
+            client_builder().dangerous().with_custom_certificate_verifier(verifier)
+        } else {
+            client_builder().with_root_certificates(roots(&trusted))
+        };
         let Some((cert, key)) = &self.identity else { return Ok(builder.with_no_client_auth()) };
-        let key = validation::certified_key(certificates.own.clone(), cert, key)?;
+        let own = certificates.own.clone();
+        if self.is_foreign {
+            let key = foreign::files::certified_key(own, cert, key)?;
+            return Ok(builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(key))));
+        }
+        let key = validation::certified_key(own, cert, key)?;
         check_usage(&key.cert[0]).map_err(failed(format!("cannot use {}", cert.display())))?;
         Ok(builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(key))))
     }
@@ -60,7 +74,7 @@ impl ClientFiles {
             Some((cert, key)) => Some((absolute(cert)?, absolute(key)?)),
             None => None,
         };
-        Some(Self { cacert, identity })
+        Some(Self { cacert, identity, is_foreign: self.is_foreign })
     }
 }
 

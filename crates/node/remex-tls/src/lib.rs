@@ -8,7 +8,7 @@
 //! - A new certificate is verified against its CA before it is written.
 //! - No error and no `Debug` output contains a key, a token or the peer secret.
 //!
-//! Revocation lists and session resumption are not supported.
+//! Only ports with [`ForeignRules`] have revocation lists. Session resumption is not supported.
 
 mod authority;
 mod certificate;
@@ -16,13 +16,14 @@ mod client;
 mod client_files;
 mod files;
 mod foreign;
-mod foreign_files;
-mod foreign_trust;
 mod join_token;
 mod keepalive;
+mod key_type;
+mod loaded;
 mod node;
 mod peer_failure;
 mod pem;
+mod private_key;
 mod provider;
 mod rules;
 mod secret;

@@ -1,27 +1,23 @@
 //! The certificates of a running node, which can change at any time.
 
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use std::{fmt, io};
 
 use remex_input::lookup;
-use rustls::client::Resumption;
-use rustls::pki_types::UnixTime;
-use rustls::server::danger::ClientCertVerifier;
-use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
-use rustls::sign::SingleCertAndKey;
-use rustls::{ClientConfig, ServerConfig};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 
-use crate::certificate::parse_x509;
 use crate::files::Chain;
-use crate::provider::provider;
+use crate::foreign::purpose::Purpose;
+use crate::foreign::revocation::{RevocationList, Serials};
+use crate::foreign::trust::ForeignTrust;
+use crate::loaded::{Chains, Loaded};
 use crate::rules::Rules;
-use crate::verifier::{self, NodeVerifier, client_builder};
 use crate::{
-    Authority, Certificate, ClientTls, Error, Files, ForeignRules, Kind, Stream, Subject, failed,
-    foreign_files, pem, validation,
+    Authority, Certificate, ClientTls, Error, Files, ForeignRules, Kind, Stream, Subject, foreign,
+    verifier,
 };
 
 /// Interval of the check whether the certificate of an open connection has expired.
@@ -36,28 +32,15 @@ pub struct Expiry {
     pub ca_s: i64,
 }
 
-/// One valid state of the files.
-struct Loaded {
-    chain: Chain,
-    trusted: Chain,
-    subject: Subject,
-    expiry: Expiry,
-    verifier: Arc<dyn ClientCertVerifier>,
-    for_any_client: Arc<ServerConfig>,
-    for_known_clients: Arc<ServerConfig>,
-    for_peers: Arc<ServerConfig>,
-    for_new_nodes: Arc<ServerConfig>,
-    to_peers: Arc<ClientConfig>,
-    to_client_ports: ClientTls,
-}
-
 /// The certificate, the key and the trusted CAs of a node.
 pub struct NodeTls {
     files: Files,
     rules: Rules,
     loaded: watch::Sender<Arc<Loaded>>,
-    /// Held during a reload, so that older files never replace newer ones.
-    reloading: Mutex<()>,
+    revocations: Option<Arc<RevocationList>>,
+    /// The revocations against which the open connections were checked last. Held during a reload, so that older files never
+    /// replace newer ones.
+    reloading: Mutex<Arc<Serials>>,
 }
 
 impl fmt::Debug for NodeTls {
@@ -94,8 +77,20 @@ impl NodeTls {
     }
 
     fn read(files: Files, rules: Rules) -> Result<Arc<Self>, Error> {
-        let loaded = watch::Sender::new(Arc::new(Loaded::read(&files, &rules)?));
-        Ok(Arc::new(Self { files, rules, loaded, reloading: Mutex::default() }))
+        let loaded = Loaded::new(Chains::read(&files, &rules)?, &files, &rules)?;
+        let loaded = watch::Sender::new(Arc::new(loaded));
+        // A port that accepts anyone gets no certificates.
+        let verifying = rules.foreign().filter(|rules| !rules.accepts_anyone);
+        let path = verifying.and_then(|rules| rules.revocation_list.clone());
+        let revocations = path.map(|path| Arc::new(RevocationList::new(path)));
+        if let Some(list) = &revocations
+            && list.refresh().is_ok()
+            && list.has_ignored_lists()
+        {
+            let file = list.path().display();
+            tracing::warn!(%file, "file has several revocation lists; as in etcd, only the first counts");
+        }
+        Ok(Arc::new(Self { files, rules, loaded, revocations, reloading: Mutex::default() }))
     }
 
     /// Returns whether the files were read with [`NodeTls::load_foreign`].
@@ -110,7 +105,33 @@ impl NodeTls {
     #[doc(hidden)]
     pub fn check_as_peer(&self) -> Result<(), Error> {
         let loaded = self.current();
-        foreign_files::check_as_peer(&loaded.chain, &loaded.trusted, &self.files)
+        let trust = ForeignTrust::new(&loaded.chains.trusted);
+        for purpose in [Purpose::Server, Purpose::Client] {
+            let (chain, file) = loaded.chains.select(purpose, &self.files, &self.rules);
+            let is_accepted = foreign::files::check_as_peer(chain, purpose, &trust, file)?;
+            // One warning for each file is enough.
+            if !is_accepted && loaded.chains.client.is_none() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks the revocation list, if the port has one. `has_peers` says whether other nodes use the port.
+    ///
+    /// # Errors
+    /// Fails if the list is unusable, or if other nodes with the same list would refuse this node.
+    #[doc(hidden)]
+    pub fn check_revocation_list(&self, has_peers: bool) -> Result<(), Error> {
+        let Some(list) = &self.revocations else { return Ok(()) };
+        list.refresh().map_err(|error| error.context("the node refuses every certificate"))?;
+        if has_peers {
+            let chains = &self.current().chains;
+            let checked =
+                chains.client.iter().chain([&chains.own]).try_for_each(|it| list.check(it));
+            checked.map_err(|error| error.context("nodes with the same list refuse this node"))?;
+        }
+        Ok(())
     }
 
     /// Returns the name of this node in its certificate. A shared or foreign certificate names no node.
@@ -128,17 +149,28 @@ impl NodeTls {
     /// # Errors
     /// Fails like [`NodeTls::load`], or if the certificate names another node. The old certificates stay in use.
     pub fn reload(&self) -> Result<(), Error> {
-        let _reloading = self.reloading.lock().unwrap_or_else(PoisonError::into_inner);
-        let (old, Files { cert, cacert, .. }) = (self.current(), &self.files);
-        if pem::read_chain(cert)? == old.chain && pem::read_chain(cacert)? == old.trusted {
+        let mut announced = self.reloading.lock().unwrap_or_else(PoisonError::into_inner);
+        // An unusable list ends no open connection, and each new connection reports it.
+        if let Some(list) = &self.revocations
+            && list.refresh().is_ok()
+            && !Arc::ptr_eq(&list.serials(), &announced)
+        {
+            *announced = list.serials();
+            self.loaded.send_modify(|_| {});
+        }
+        let old = self.current();
+        let chains = Chains::read(&self.files, &self.rules)?;
+        if chains == old.chains {
             return Ok(());
         }
-        let new = Loaded::read(&self.files, &self.rules)?;
+        let new = Loaded::new(chains, &self.files, &self.rules)?;
         let (name, own) = (&new.subject.name, &old.subject.name);
         if name != own && matches!(self.rules, Rules::Own) {
-            return Err(Error::new(format!("{} belongs to {name}, not to {own}", cert.display())));
+            let cert = self.files.cert.display();
+            return Err(Error::new(format!("{cert} belongs to {name}, not to {own}")));
         }
-        let (days_left, trusted_cas) = (crate::days_until(new.expiry.node_s), new.trusted.len());
+        let (days_left, trusted_cas) =
+            (crate::days_until(new.expiry.node_s), new.chains.trusted.len());
         self.loaded.send_replace(Arc::new(new));
         tracing::info!(days_left, trusted_cas, "loaded new certificates");
         Ok(())
@@ -163,6 +195,12 @@ impl NodeTls {
         self.current().expiry
     }
 
+    /// Returns the file of the certificate to which [`Expiry::node_s`] belongs.
+    #[doc(hidden)]
+    pub fn expiring_file(&self) -> PathBuf {
+        self.current().expiring_file.clone()
+    }
+
     /// Reads the CA. Returns `None` if this node does not have the key of a trusted CA.
     pub fn authority(&self) -> Option<Authority> {
         self.try_authority().ok().flatten()
@@ -178,7 +216,7 @@ impl NodeTls {
         };
         let authority = Authority::read(&self.files.cacert, key)?;
         // Until the next reload, this node may accept certificates of a CA that the file no longer contains.
-        Ok((authority.trusted == self.current().trusted).then_some(authority))
+        Ok((authority.trusted == self.current().chains.trusted).then_some(authority))
     }
 
     /// Returns the settings for requests to the client ports of other nodes.
@@ -199,7 +237,7 @@ impl NodeTls {
         let config =
             if requires_certificate { &loaded.for_known_clients } else { &loaded.for_any_client };
         let stream = Stream::accept(Arc::clone(config), socket).await?;
-        let verified = self.verified(&stream, changes)?;
+        let verified = self.verified(&stream, Purpose::Client, changes).await?;
         Ok((stream, verified))
     }
 
@@ -209,7 +247,8 @@ impl NodeTls {
     /// Fails unless the other end has a trusted node certificate.
     pub async fn accept_peer(&self, socket: TcpStream) -> io::Result<(Stream, Verified)> {
         let (loaded, changes) = self.subscribe();
-        self.require_node(Stream::accept(Arc::clone(&loaded.for_peers), socket).await?, changes)
+        let stream = Stream::accept(Arc::clone(&loaded.for_peers), socket).await?;
+        self.require_node(stream, Purpose::Client, changes).await
     }
 
     /// Starts TLS on a connection that this node has opened to another node.
@@ -218,7 +257,8 @@ impl NodeTls {
     /// Fails unless the other end has a trusted node certificate.
     pub async fn connect_peer(&self, socket: TcpStream) -> io::Result<(Stream, Verified)> {
         let (loaded, changes) = self.subscribe();
-        self.require_node(verifier::connect(Arc::clone(&loaded.to_peers), socket).await?, changes)
+        let stream = verifier::connect(Arc::clone(&loaded.to_peers), socket).await?;
+        self.require_node(stream, Purpose::Server, changes).await
     }
 
     /// Starts TLS with a node that wants to send a join token. That node is not authenticated.
@@ -234,7 +274,12 @@ impl NodeTls {
         (self.current(), changes)
     }
 
-    fn verified(&self, stream: &Stream, changes: Changes) -> io::Result<Option<Verified>> {
+    async fn verified(
+        &self,
+        stream: &Stream,
+        purpose: Purpose,
+        changes: Changes,
+    ) -> io::Result<Option<Verified>> {
         let Some(chain @ [first, ..]) = stream.remote_chain() else { return Ok(None) };
         let mut subject = Certificate::parse(first).map_err(io::Error::other)?.subject;
         let is_shared = self.rules.is_shared(first);
@@ -243,15 +288,38 @@ impl NodeTls {
         } else if is_shared {
             subject.kind = Kind::Node;
         }
-        Ok(Some(Verified { subject, chain: chain.to_vec(), changes, is_shared }))
+        let revocations = self.revocations.clone();
+        if let Some(list) = &revocations {
+            list.admit(chain).await?;
+        }
+        Ok(Some(Verified {
+            subject,
+            chain: chain.to_vec(),
+            purpose,
+            revocations,
+            changes,
+            is_shared,
+        }))
     }
 
-    fn require_node(&self, stream: Stream, changes: Changes) -> io::Result<(Stream, Verified)> {
+    async fn require_node(
+        &self,
+        stream: Stream,
+        purpose: Purpose,
+        changes: Changes,
+    ) -> io::Result<(Stream, Verified)> {
         if self.accepts_anyone() {
-            let subject = Subject::node("", []);
-            return Ok((stream, Verified { subject, chain: Vec::new(), changes, is_shared: true }));
+            let anyone = Verified {
+                subject: Subject::node("", []),
+                chain: Vec::new(),
+                purpose,
+                revocations: None,
+                changes,
+                is_shared: true,
+            };
+            return Ok((stream, anyone));
         }
-        match self.verified(&stream, changes)? {
+        match self.verified(&stream, purpose, changes).await? {
             Some(verified) if verified.subject.kind == Kind::Node => Ok((stream, verified)),
             _ => Err(io::Error::other("the certificate belongs to a client, not to a node")),
         }
@@ -266,6 +334,8 @@ pub struct Verified {
     pub subject: Subject,
     /// Empty if the port accepts anyone.
     chain: Chain,
+    purpose: Purpose,
+    revocations: Option<Arc<RevocationList>>,
     changes: Changes,
     is_shared: bool,
 }
@@ -282,111 +352,20 @@ impl Verified {
         self.is_shared || self.subject.name == node
     }
 
-    /// Returns once the certificate has expired or its CA is no longer trusted. The caller then closes the
+    /// Returns once the certificate has expired or is revoked, or its CA is no longer trusted. The caller then closes the
     /// connection. Never returns for a connection without a certificate.
     pub async fn distrusted(verified: Option<Self>) {
-        let Some(Self { chain, mut changes, .. }) = verified.filter(|it| !it.chain.is_empty())
+        let Some(Self { chain, purpose, revocations, mut changes, .. }) =
+            verified.filter(|it| !it.chain.is_empty())
         else {
             return std::future::pending().await;
         };
         while !matches!(tokio::time::timeout(EXPIRY_CHECK, changes.changed()).await, Ok(Err(_))) {
-            let verifier = Arc::clone(&changes.borrow().verifier);
-            if verifier.verify_client_cert(&chain[0], &chain[1..], UnixTime::now()).is_err() {
+            let loaded = Arc::clone(&changes.borrow());
+            let is_revoked = revocations.as_ref().is_some_and(|list| list.check(&chain).is_err());
+            if is_revoked || !loaded.trusts(&chain, purpose) {
                 return;
             }
         }
     }
-}
-
-impl Loaded {
-    fn read(files: &Files, rules: &Rules) -> Result<Self, Error> {
-        let foreign = rules.foreign();
-        let (chain, trusted) = (pem::read_chain(&files.cert)?, pem::read_chain(&files.cacert)?);
-        let (cert, cacert) = (files.cert.display(), files.cacert.display());
-        let Certificate { subject, expires_s, .. } =
-            Certificate::parse(&chain[0]).map_err(failed(&cert))?;
-        rules.check_own(&files.cert, &chain[0], &subject)?;
-        let key = match foreign {
-            Some(_) => foreign_files::certified_key(&chain, files)?,
-            None => validation::certified_key(chain.clone(), &files.cert, &files.key)?,
-        };
-        if foreign.is_some_and(|rules| !rules.accepts_anyone) {
-            foreign_files::check_trusted(&trusted, files)?;
-        }
-        if foreign.is_none() {
-            validation::verify(&chain, &trusted, Kind::Node, UnixTime::now())
-                .map_err(|error| error.context(format!("cannot use {cert} with {cacert}")))?;
-            if let Some(reason) = check_issuer(&chain, &trusted) {
-                tracing::warn!(file = %cacert, %reason, "some clients cannot verify this node");
-            }
-        }
-        let nodes = NodeVerifier::with(&trusted, rules.clone());
-        let [optional, verifier] = nodes.for_clients().map_err(failed(&cacert))?;
-        let key = Arc::new(SingleCertAndKey::from(key));
-        let to_client_ports = client_builder()
-            .with_root_certificates(Arc::clone(&nodes.roots))
-            .with_client_cert_resolver(key.clone());
-        let mut to_peers = nodes.builder().with_client_cert_resolver(key.clone());
-        to_peers.resumption = Resumption::disabled();
-        let http = ["h2", "http/1.1", "http/1.0"];
-        Ok(Self {
-            expiry: Expiry {
-                node_s: expires_s,
-                ca_s: ca_expiry(&chain, &trusted).unwrap_or(expires_s),
-            },
-            for_any_client: server_config(&key, optional, &http, foreign),
-            for_known_clients: server_config(&key, Arc::clone(&verifier), &http, foreign),
-            for_peers: server_config(&key, Arc::clone(&verifier), &[], foreign),
-            for_new_nodes: server_config(
-                &key,
-                WebPkiClientVerifier::no_client_auth(),
-                &[],
-                foreign,
-            ),
-            to_peers: Arc::new(to_peers),
-            to_client_ports: ClientTls::fixed(to_client_ports),
-            chain,
-            trusted,
-            subject,
-            verifier,
-        })
-    }
-}
-
-/// Returns why programs other than Remex would refuse the CA of a chain.
-fn check_issuer(chain: &Chain, trusted: &Chain) -> Option<Error> {
-    let last = parse_x509(chain.last()?).ok()?;
-    let mut cas = trusted.iter().filter_map(|der| parse_x509(der).ok());
-    validation::check_ca(&cas.find(|ca| ca.subject().as_raw() == last.issuer().as_raw())?).err()
-}
-
-/// Returns the earliest expiry of the intermediate certificates and the CA of a chain.
-fn ca_expiry(chain: &Chain, trusted: &Chain) -> Option<i64> {
-    let issuer = Certificate::parse(chain.last()?).ok()?.issuer;
-    let roots = trusted.iter().filter_map(|der| Certificate::parse(der).ok());
-    let root_s = roots.filter(|it| it.subject.name == issuer).map(|it| it.expires_s).max();
-    let intermediates = chain[1..].iter().filter_map(|der| Certificate::parse(der).ok());
-    intermediates.map(|it| it.expires_s).chain(root_s).min()
-}
-
-fn server_config(
-    key: &Arc<SingleCertAndKey>,
-    verifier: Arc<dyn ClientCertVerifier>,
-    protocols: &[&str],
-    foreign: Option<&ForeignRules>,
-) -> Arc<ServerConfig> {
-    let ForeignRules { accepts_anyone, requires_tls13, .. } = foreign.cloned().unwrap_or_default();
-    let verifier = if accepts_anyone { WebPkiClientVerifier::no_client_auth() } else { verifier };
-    let newest = [&rustls::version::TLS13];
-    let versions = if requires_tls13 { &newest[..] } else { rustls::DEFAULT_VERSIONS };
-    let mut config = ServerConfig::builder_with_provider(provider())
-        .with_protocol_versions(versions)
-        .expect("ring supports TLS 1.2 and 1.3")
-        .with_client_cert_verifier(verifier)
-        .with_cert_resolver(key.clone());
-    config.alpn_protocols = protocols.iter().map(|name| name.as_bytes().to_vec()).collect();
-    // A resumed session would skip the verification of the certificate.
-    config.session_storage = Arc::new(NoServerSessionStorage {});
-    config.send_tls13_tickets = 0;
-    Arc::new(config)
 }

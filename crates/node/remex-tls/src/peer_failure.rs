@@ -21,6 +21,9 @@ pub fn explain_peer_failure(error: &io::Error, local: &str, remote: &str) -> Opt
             CertificateError::UnknownIssuer | CertificateError::BadSignature => {
                 foreign(remote, local)
             }
+            CertificateError::Other(other) if other.0.is::<crate::Error>() => {
+                format!("{local} refuses the certificate of {remote}: {}", other.0)
+            }
             other => format!("{local} refuses the certificate of {remote}: {other}"),
         },
         Error::NoCertificatesPresented => format!("{remote} has sent no certificate"),

@@ -1,19 +1,15 @@
 //! Reads certificates and private keys in the format PEM. For another format, the error names the conversion.
 
 use std::path::Path;
-use std::sync::Arc;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
 use remex_input::text;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::sign::SigningKey;
 
 use crate::Error;
 use crate::files::{Chain, FILE_BYTES_MAX};
-use crate::provider::provider;
-
-pub(crate) const SUPPORTED_KEYS: &str =
-    "use ECDSA with the named curve P-256 or P-384, Ed25519, or RSA with 2048 to 4096 bits";
 
 #[derive(Clone, Copy)]
 enum Wanted {
@@ -24,33 +20,69 @@ enum Wanted {
 /// Returns at least one certificate.
 pub(crate) fn read_chain(path: &Path) -> Result<Chain, Error> {
     read(path, Wanted::Certificate, |pem| {
-        let chain = CertificateDer::pem_slice_iter(pem).collect::<Result<Chain, _>>();
+        let chain = CertificateDer::pem_slice_iter(pem.as_bytes()).collect::<Result<Chain, _>>();
         chain.ok().filter(|chain| !chain.is_empty())
     })
 }
 
-/// Reads a key in the format PKCS #8, PKCS #1 or SEC1.
-pub(crate) fn read_key(path: &Path) -> Result<PrivateKeyDer<'static>, Error> {
-    // The error of the parser can quote a line of the key.
-    read(path, Wanted::Key, |pem| PrivateKeyDer::from_pem_slice(pem).ok())
-}
-
-/// Prepares the key of the file `path` for signing.
-pub(crate) fn load_key(
-    key: PrivateKeyDer<'static>,
-    path: &Path,
-) -> Result<Arc<dyn SigningKey>, Error> {
-    provider().key_provider.load_private_key(key).map_err(|_has_no_details| {
-        let file = path.display();
-        Error::new(format!(
-            "the key in {file} is damaged or of an unsupported type; {SUPPORTED_KEYS}"
-        ))
+/// Returns at least one certificate. Like etcd in its file of CAs, it accepts a certificate under any label.
+pub(crate) fn read_foreign_cas(path: &Path) -> Result<Chain, Error> {
+    read(path, Wanted::Certificate, |pem| {
+        let mut cas = Chain::new();
+        for Block { label, der } in blocks(pem) {
+            if label == "CERTIFICATE" {
+                cas.push(der?.into());
+            } else if let Some(der) = der
+                && matches!(x509_parser::parse_x509_certificate(&der), Ok(([], _)))
+            {
+                cas.push(der.into());
+            }
+        }
+        (!cas.is_empty()).then_some(cas)
     })
 }
 
-fn read<T>(path: &Path, wanted: Wanted, parse: fn(&[u8]) -> Option<T>) -> Result<T, Error> {
+/// Reads a key in the format PKCS #8, PKCS #1 or SEC1. As in Go, the content decides between them, not the label.
+pub(crate) fn read_key(path: &Path) -> Result<PrivateKeyDer<'static>, Error> {
+    read(path, Wanted::Key, |pem| {
+        let mut keys = blocks(pem).filter(|block| block.label.ends_with("PRIVATE KEY"));
+        keys.find_map(|block| PrivateKeyDer::try_from(block.der?).ok())
+    })
+}
+
+pub(crate) struct Block<'a> {
+    pub(crate) label: &'a str,
+    /// `None` if the block is incomplete, damaged or encrypted.
+    pub(crate) der: Option<Vec<u8>>,
+}
+
+/// Returns the blocks with any label. The parser of the TLS library skips the labels that it does not know.
+pub(crate) fn blocks(pem: &str) -> impl Iterator<Item = Block<'_>> {
+    let starts = pem.match_indices("-----BEGIN ");
+    // A block in a comment does not count.
+    let starts = starts.filter(|(at, _)| *at == 0 || pem[..*at].ends_with(['\n', '\r']));
+    starts.map(|(at, marker)| {
+        let mut parts = pem[at + marker.len()..].split("-----");
+        let label = parts.next().unwrap_or_default();
+        let body = parts.next().unwrap_or_default();
+        let is_complete = parts.next().and_then(|end| end.strip_prefix("END ")) == Some(label);
+        Block { label, der: if is_complete { decode_body(body) } else { None } }
+    })
+}
+
+fn decode_body(body: &str) -> Option<Vec<u8>> {
+    if body.contains("4,ENCRYPTED") {
+        return None;
+    }
+    // A line with a colon is a header.
+    let lines = body.split(['\n', '\r']).filter(|line| !line.contains(':'));
+    let base64: String = lines.flat_map(str::split_whitespace).collect();
+    STANDARD_NO_PAD.decode(base64.trim_end_matches('=')).ok()
+}
+
+fn read<T>(path: &Path, wanted: Wanted, parse: fn(&str) -> Option<T>) -> Result<T, Error> {
     let reason = match text::read_lossy(path, FILE_BYTES_MAX) {
-        Ok(text) => match parse(text.as_bytes()) {
+        Ok(text) => match parse(&text) {
             Some(found) => return Ok(found),
             None => format!("{} {}", path.display(), describe_text(&text, wanted)),
         },

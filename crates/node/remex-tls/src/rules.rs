@@ -1,6 +1,6 @@
 //! Decides which certificates of a trusted CA belong to nodes.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use rustls::pki_types::CertificateDer;
 
@@ -25,6 +25,10 @@ impl Rules {
             Self::Own | Self::Shared { .. } => None,
             Self::Foreign(rules) => Some(rules),
         }
+    }
+
+    pub(crate) fn client_identity(&self) -> Option<&(PathBuf, PathBuf)> {
+        self.foreign()?.client_identity.as_ref()
     }
 
     /// Returns whether every node may use this certificate.

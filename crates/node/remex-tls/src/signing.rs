@@ -16,9 +16,10 @@ use crate::provider::provider;
 use crate::{Error, failed};
 
 /// The signature for each type of key.
-const ALGORITHMS: [(SignatureScheme, AlgorithmIdentifier); 4] = [
+const ALGORITHMS: [(SignatureScheme, AlgorithmIdentifier); 5] = [
     (SignatureScheme::ECDSA_NISTP256_SHA256, alg_id::ECDSA_SHA256),
     (SignatureScheme::ECDSA_NISTP384_SHA384, alg_id::ECDSA_SHA384),
+    (SignatureScheme::ECDSA_NISTP521_SHA512, alg_id::ECDSA_SHA512),
     (SignatureScheme::ED25519, alg_id::ED25519),
     (SignatureScheme::RSA_PKCS1_SHA256, alg_id::RSA_PKCS1_SHA256),
 ];

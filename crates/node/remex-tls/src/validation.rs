@@ -9,15 +9,14 @@ use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::sign::CertifiedKey;
 use x509_parser::certificate::X509Certificate;
-use x509_parser::public_key::PublicKey;
 use x509_parser::time::ASN1Time;
 use x509_parser::x509::X509Version;
 
 use crate::certificate::{CLOCK_TOLERANCE, now_s, parse_x509, roots};
 use crate::files::Chain;
-use crate::pem::SUPPORTED_KEYS;
+use crate::key_type::KeyType;
 use crate::provider::provider;
-use crate::{Error, Kind, failed, pem};
+use crate::{Error, Kind, failed, pem, private_key};
 
 /// Verifies a chain of at least one certificate as the other end of a connection will do at `time`.
 pub(crate) fn verify(
@@ -57,8 +56,10 @@ pub(crate) fn verify_new(
 /// Reads the key of the chain in the file `cert`, and checks that a connection can use both.
 pub(crate) fn certified_key(chain: Chain, cert: &Path, key: &Path) -> Result<CertifiedKey, Error> {
     let der = pem::read_key(key)?;
-    check_supported(&chain[0]).map_err(failed(format!("cannot use {}", cert.display())))?;
-    let certified = CertifiedKey::new(chain, pem::load_key(der, key)?);
+    let supported =
+        check_supported(&chain[0]).and_then(|()| check_signing_key(&parse_x509(&chain[0])?));
+    supported.map_err(failed(format!("cannot use {}", cert.display())))?;
+    let certified = CertifiedKey::new(chain, private_key::load(&der, key)?);
     match certified.keys_match() {
         Ok(()) => Ok(certified),
         Err(rustls::Error::InvalidCertificate(reason)) => {
@@ -87,35 +88,37 @@ fn check_supported(der: &[u8]) -> Result<(), Error> {
         )));
     }
     check_key(&certificate)?;
-    let hash = match &*certificate.signature_algorithm.algorithm.to_id_string() {
-        "1.2.840.113549.1.1.4" => "MD5",
-        "1.2.840.113549.1.1.5" | "1.2.840.10045.4.1" => "SHA-1",
-        _ => return Ok(()),
-    };
+    let Some(hash) = name_insecure_hash(&certificate) else { return Ok(()) };
     Err(Error::new(format!(
         "the certificate of {name} is signed with {hash}, which is insecure; issue it again with SHA-256"
     )))
 }
 
+/// Returns the hash in the signature of a certificate, if it is insecure.
+pub(crate) fn name_insecure_hash(certificate: &X509Certificate<'_>) -> Option<&'static str> {
+    match &*certificate.signature_algorithm.algorithm.to_id_string() {
+        "1.2.840.113549.1.1.4" => Some("MD5"),
+        "1.2.840.113549.1.1.5" | "1.2.840.10045.4.1" => Some("SHA-1"),
+        _ => None,
+    }
+}
+
 /// Fails if the TLS library cannot verify signatures of the key in a certificate.
-pub(crate) fn check_key(certificate: &X509Certificate<'_>) -> Result<(), Error> {
-    let key = certificate.public_key();
-    let curve = key.algorithm.parameters.as_ref().and_then(|it| it.as_oid().ok());
-    let oid = curve.as_ref().unwrap_or(&key.algorithm.algorithm).to_id_string();
-    let kind = match (key.parsed(), &*oid) {
-        (Ok(PublicKey::RSA(rsa)), _) => {
-            match 8 * rsa.modulus.iter().skip_while(|byte| **byte == 0).count() {
-                2048..=8192 => return Ok(()),
-                bits => format!("RSA {bits}"),
-            }
-        }
-        // P-256, P-384 and Ed25519
-        (_, "1.2.840.10045.3.1.7" | "1.3.132.0.34" | "1.3.101.112") => return Ok(()),
-        (_, "1.3.132.0.35") => "ECDSA P-521".to_owned(),
-        _ => format!("OID {oid}"),
-    };
-    let name = certificate.subject();
-    Err(Error::new(format!("the key of {name} has the unsupported type {kind}; {SUPPORTED_KEYS}")))
+fn check_key(certificate: &X509Certificate<'_>) -> Result<(), Error> {
+    let key = KeyType::of(certificate.public_key());
+    match key.verifier_id() {
+        Some(_) => Ok(()),
+        None => Err(Error::new(key.explain_unsupported(certificate.subject()))),
+    }
+}
+
+/// Fails if the TLS library cannot sign with the key of a certificate.
+pub(crate) fn check_signing_key(certificate: &X509Certificate<'_>) -> Result<(), Error> {
+    let key = KeyType::of(certificate.public_key());
+    if key.can_sign() {
+        return Ok(());
+    }
+    Err(Error::new(key.explain_unsupported(certificate.subject())))
 }
 
 /// Checks that other programs accept certificates of this CA. The TLS library trusts any certificate as a CA.
@@ -195,6 +198,8 @@ pub(crate) fn explain(reason: &CertificateError) -> Error {
             "the extended key usage of the certificate does not allow {required}; a node needs \
              serverAuth and clientAuth, and a user needs clientAuth"
         ),
+        Reason::UnknownIssuer => "no trusted CA has issued the certificate".to_owned(),
+        Reason::BadEncoding => "a certificate has an invalid encoding".to_owned(),
         Reason::BadSignature => {
             "the certificate is from another CA with the same name; use the CA that has signed it"
                 .to_owned()
@@ -204,6 +209,7 @@ pub(crate) fn explain(reason: &CertificateError) -> Error {
             "the certificate has an unsupported signature; issue it again with SHA-256 or SHA-384"
                 .to_owned()
         }
+        Reason::Other(other) if other.0.is::<Error>() => other.0.to_string(),
         // The TLS library has only the name of a variant for these reasons.
         Reason::Other(other) => match &*other.to_string() {
             "NameConstraintViolation" => {

@@ -18,7 +18,8 @@ use rustls::{
 use tokio::net::TcpStream;
 
 use crate::certificate::roots;
-use crate::foreign_trust::{ForeignTrust, Purpose};
+use crate::foreign::purpose::Purpose;
+use crate::foreign::trust::{self, ForeignTrust};
 use crate::provider::provider;
 use crate::rules::Rules;
 use crate::{Certificate, Kind, Stream};
@@ -69,7 +70,7 @@ impl NodeVerifier {
         client_builder().dangerous().with_custom_certificate_verifier(self)
     }
 
-    fn verify(
+    pub(crate) fn verify(
         &self,
         certificate: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
@@ -78,7 +79,12 @@ impl NodeVerifier {
             return Ok(());
         }
         if let Some(foreign) = &self.foreign {
-            return foreign.verify(certificate, intermediates, Purpose::Server, UnixTime::now());
+            return Ok(foreign.verify(
+                certificate,
+                intermediates,
+                Purpose::Server,
+                UnixTime::now(),
+            )?);
         }
         let (parsed, now) = (ParsedCertificate::try_from(certificate)?, UnixTime::now());
         let all = self.algorithms.all;
@@ -111,7 +117,7 @@ impl ServerCertVerifier for NodeVerifier {
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
         match &self.foreign {
-            Some(foreign) => foreign.verify_tls12_signature(message, certificate, signature),
+            Some(_) => trust::verify_tls12_signature(message, certificate, signature),
             None => {
                 crypto::verify_tls12_signature(message, certificate, signature, &self.algorithms)
             }
@@ -125,7 +131,7 @@ impl ServerCertVerifier for NodeVerifier {
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
         match &self.foreign {
-            Some(foreign) => foreign.verify_tls13_signature(message, certificate, signature),
+            Some(_) => trust::verify_tls13_signature(message, certificate, signature),
             None => {
                 crypto::verify_tls13_signature(message, certificate, signature, &self.algorithms)
             }

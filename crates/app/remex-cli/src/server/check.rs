@@ -101,7 +101,10 @@ fn check_node(server: &Server, node: &Config, security: Security) -> Result<(), 
         if let Some(scratch) = &scratch {
             config.data_dir = scratch.path().to_owned();
         }
-        etcd.configure(&mut config, &mut options)?;
+        let lockouts = etcd.configure(&mut config, &mut options)?;
+        if !lockouts.is_empty() {
+            return Err(Failure::usage(lockouts.join("; ")));
+        }
         config.data_dir.clone_from(&node.data_dir);
     }
     secure::list_addresses(server, &config, &mut options);

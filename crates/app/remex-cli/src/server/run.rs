@@ -261,7 +261,9 @@ async fn open(
     }
     let mut security = server.security.options.clone();
     if let Some(etcd) = &server.etcd {
-        etcd.configure(&mut config, &mut security)?;
+        for lockout in etcd.configure(&mut config, &mut security)? {
+            tracing::warn!(target: LOG_TARGET, "{lockout}");
+        }
         if etcd.forces_new_cluster {
             force::remove_other_members(&config).await?;
         }

@@ -63,10 +63,16 @@ pub(super) fn authority(directory: &Path, name: &str) -> impl Fn(&str, &str) + u
     let issuer = Issuer::new(ca, key);
     move |file, name| {
         let (mut leaf, key) = (parameters(name), KeyPair::generate().unwrap());
+        leaf.serial_number = Some(serial_number(file));
         leaf.extended_key_usages = vec![ServerAuth, ClientAuth];
         write(format!("{file}.key"), "PRIVATE KEY", key.serialized_der());
         write(format!("{file}.crt"), "CERTIFICATE", leaf.signed_by(&key, &issuer).unwrap().der());
     }
+}
+
+/// Returns the serial number that [`authority`] gives to the certificate in this file.
+pub(super) fn serial_number(file: &str) -> rcgen::SerialNumber {
+    file.as_bytes().to_vec().into()
 }
 
 /// Lists the members over gRPC, as a client that trusts `ca` and has the certificate `user`.

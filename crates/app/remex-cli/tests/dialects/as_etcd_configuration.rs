@@ -5,7 +5,9 @@ use std::io::{Read, Write};
 use std::net::{Ipv6Addr, SocketAddr};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
+use std::path::Path;
 
+use rcgen::{CertificateParams, Issuer, KeyPair};
 use remex_testkit::wait;
 use remex_tls::ClientTls;
 use serde_json::{Value, json};
@@ -13,7 +15,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::as_commands::addresses;
 use super::as_etcd::{
-    authority, gateway, list, plain_urls, start, wait_for_log, wait_until_healthy,
+    authority, gateway, list, plain_urls, serial_number, start, wait_for_log, wait_until_healthy,
 };
 use super::{Sandbox, send};
 
@@ -84,6 +86,82 @@ fn socket_has_tls_and_one_port_has_both_schemes() {
 }
 
 #[test]
+fn revocation_list_counts_without_a_restart_and_check_names_a_missing_one() {
+    let sandbox = &mut Sandbox::new();
+    let (path, [client, peer, plain]) = (&sandbox.path().to_owned(), addresses());
+    let issue = authority(path, "ca");
+    for name in ["own", "ada", "bob"] {
+        issue(name, name);
+    }
+    let line = format!(
+        "--listen-client-urls https://{client},http://{plain} --listen-peer-urls http://{peer} \
+         --cert-file own.crt --key-file own.key --trusted-ca-file ca.crt --client-crl-file list"
+    );
+    let problems = check(sandbox, &line)["problems"].to_string();
+    assert!(problems.contains("--client-crl-file: the node refuses every"), "{problems}");
+    let node = start(sandbox, "one", &line);
+    wait_until_healthy(sandbox, node, plain);
+    wait_for_log(sandbox, node, "--client-crl-file: the node refuses every");
+    let is_admitted = |user| list(path, client, "ca.crt", Some(user)).is_ok();
+    assert!(!is_admitted("ada"));
+    for (revoked, other) in [("ada", "bob"), ("bob", "ada")] {
+        revoke(path, revoked);
+        assert!(!is_admitted(revoked) && is_admitted(other), "{revoked}");
+    }
+}
+
+/// Writes the file `list` in DER. Like etcd, the node does not check who has signed it.
+fn revoke(directory: &Path, user: &str) {
+    let key = KeyPair::generate().unwrap();
+    let time = rcgen::date_time_ymd(2020, 1, 1);
+    let revoked = rcgen::RevokedCertParams {
+        serial_number: serial_number(user),
+        revocation_time: time,
+        reason_code: None,
+        invalidity_date: None,
+    };
+    let parameters = rcgen::CertificateRevocationListParams {
+        this_update: time,
+        next_update: rcgen::date_time_ymd(2020, 1, 2),
+        crl_number: 1.into(),
+        issuing_distribution_point: None,
+        revoked_certs: vec![revoked],
+        key_identifier_method: rcgen::KeyIdMethod::Sha256,
+    };
+    let list = parameters.signed_by(&Issuer::new(CertificateParams::default(), key)).unwrap();
+    fs::write(directory.join("list"), list.der()).unwrap();
+}
+
+#[test]
+fn members_are_judged_by_their_client_certificates() {
+    let sandbox = &mut Sandbox::new();
+    let all: [[SocketAddr; 2]; 2] = [addresses(), addresses()];
+    let issue = authority(sandbox.path(), "ca");
+    for name in ["server", "member", "former"] {
+        issue(name, name);
+    }
+    revoke(sandbox.path(), "former");
+    let line = |at: usize, identity: &str| {
+        let [client, peer] = all[at];
+        format!(
+            "--listen-client-urls http://{client} --listen-peer-urls https://{peer} \
+             --initial-cluster n0=https://{},n1=https://{} --peer-trusted-ca-file ca.crt \
+             --peer-cert-file server.crt --peer-key-file server.key --peer-crl-file list \
+             --peer-client-cert-file {identity}.crt --peer-client-key-file {identity}.key",
+            all[0][1], all[1][1]
+        )
+    };
+    let report = check(sandbox, &format!("--name n1 {}", line(1, "former")));
+    assert!(report["problems"].to_string().contains("former is revoked"), "{report}");
+    let first = start(sandbox, "n0", &line(0, "member"));
+    let revoked = start(sandbox, "n1", &line(1, "former"));
+    wait_for_log(sandbox, first, "former is revoked");
+    sandbox.process(revoked).kill().unwrap();
+    let second = start(sandbox, "n1", &line(1, "member"));
+    wait_until_healthy(sandbox, second, all[1][0]);
+}
+
+#[test]
 #[ignore = "needs IPv6"]
 fn wildcard_address_accepts_clients_and_members_over_ipv6() {
     let sandbox = &mut Sandbox::new();
@@ -149,14 +227,15 @@ fn check_reports_differences_and_all_problems_and_writes_nothing() {
     let line = "--listen-client-urls unixs://socket --auto-tls --max-txn-ops 9 --unsafe-no-fsync";
     let report = check(sandbox, &format!("{peers} {line}"));
     assert_eq!(report["problems"], json!([]));
-    let line = "--listen-client-urls unixs://missing/socket --cert-file a.crt --key-file a.key --peer-crl-file a";
+    let line =
+        "--listen-client-urls unixs://missing/socket --cert-file a.crt --key-file a.key --proxy on";
     let refused = check(sandbox, &format!("{peers} {line}"));
     for (lines, text) in [
         (&report["differences"], "--max-txn-ops: "),
         (&report["differences"], "without --quota-backend-bytes: "),
         (&report["ignored"], "--unsafe-no-fsync: "),
         (&report["data"], "starts empty"),
-        (&refused["problems"], "--peer-crl-file"),
+        (&refused["problems"], "--proxy"),
         (&refused["problems"], "its directory does not exist"),
         (&refused["problems"], "a.crt"),
     ] {

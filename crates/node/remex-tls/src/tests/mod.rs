@@ -9,6 +9,7 @@ use tokio::net::{TcpListener, TcpStream};
 use super::*;
 
 mod foreign;
+mod foreign_ports;
 mod own_ca;
 mod shared;
 

@@ -128,6 +128,7 @@ fn openssl_verifies_certificates_of_every_supported_ca() {
     for script in [
         "ec prime256v1; ca /DC=com/DC=example/CN=CA",
         "ec secp384r1; ca /CN=Zürich/OU=a+O=b/OU=c/emailAddress=a@example.com",
+        "ec secp521r1; ca /CN=CA",
         "openssl genrsa -traditional -out ca.key 2048; ca /O=Example",
         "openssl genpkey -algorithm ed25519 -out ca.key; ca /CN=CA",
         "ec prime256v1; ca /CN=CA -addext subjectKeyIdentifier=none -addext authorityKeyIdentifier=none",
@@ -151,8 +152,8 @@ fn unsupported_files_get_cause_and_remedy() {
         openssl x509 -req -in request -CA ca.crt -CAkey ca.key -out n1.crt";
     for (script, want) in [
         ("node rsa:1024", "RSA 1024"),
-        ("node ec -pkeyopt ec_paramgen_curve:P-521", "P-521"),
-        ("ec secp521r1; ca /CN=CA; node ed25519", "P-521"),
+        ("node ec -pkeyopt ec_paramgen_curve:P-224", "P-224"),
+        ("ec secp224r1; ca /CN=CA; node ed25519", "P-224"),
         ("node ed25519 -sha1", "SHA-1"),
         ("node ed25519 -addext extendedKeyUsage=serverAuth", "serverAuth and clientAuth"),
         ("intermediate; node ed25519; mv root.crt ca.crt", "intermediate CA"),

@@ -186,8 +186,8 @@ pub(crate) async fn watch_certificates(tls: Arc<NodeTls>) {
         let expiry = tls.expiry();
         let days_left = days_until(expiry.node_s.min(expiry.ca_s));
         if days_left < EXPIRY_WARNING_DAYS && warned_days.replace(days_left) != Some(days_left) {
-            let files = tls.files();
-            let file = if expiry.ca_s < expiry.node_s { &files.cacert } else { &files.cert };
+            let own_file = tls.expiring_file();
+            let file = if expiry.ca_s < expiry.node_s { &tls.files().cacert } else { &own_file };
             log_expiry(file, days_left);
         }
         tokio::time::sleep(RELOAD_INTERVAL).await;

@@ -61,7 +61,7 @@ fn expiring_node(tls: &NodeTls, own: &MemberView) -> Option<Finding> {
         ),
         None => (
             format!("Get a new one from your CA, replace this file on {name}, and check it:"),
-            format!("remex cert show {}", quoted_path(&tls.files().cert)),
+            format!("remex cert show {}", quoted_path(&tls.expiring_file())),
         ),
     };
     let finding = Check::Certificates.finding(

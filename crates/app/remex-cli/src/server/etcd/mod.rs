@@ -99,12 +99,13 @@ impl EtcdSettings {
         self.client_tls.iter().chain(&self.peer_tls).any(|tls| tls.identity.is_none())
     }
 
-    /// Reads the certificates, and completes the settings of the node.
+    /// Reads the certificates, and completes the settings of the node. Returns why the revocation lists would lock clients or
+    /// members out. As in etcd, this does not stop the start, because the files can be corrected while the node runs.
     pub(super) fn configure(
         &self,
         config: &mut Config,
         security: &mut SecurityOptions,
-    ) -> Result<(), Failure> {
+    ) -> Result<Vec<String>, Failure> {
         if config.security.tls.is_some() {
             let message = "the certificates of `remex serve` do not apply to the URLs of etcd";
             return Err(Failure::usage(message).remedy(
@@ -118,6 +119,14 @@ impl EtcdSettings {
         if let Some(tls) = peers.as_ref().filter(|tls| !tls.accepts_anyone()) {
             tls.check_as_peer().map_err(Failure::usage)?;
         }
+        let lists = [
+            ("--client-crl-file", clients.as_ref().map(|tls| tls.check_revocation_list(false))),
+            ("--peer-crl-file", peers.as_ref().map(|tls| tls.check_revocation_list(true))),
+        ];
+        let lockouts = lists
+            .into_iter()
+            .filter_map(|(option, checked)| Some(format!("{option}: {}", checked?.err()?)))
+            .collect();
         let is_mixed = self.clients.iter().any(|url| url.is_plain);
         let verifies = clients.as_ref().is_some_and(|tls| !tls.accepts_anyone());
         security.requires_client_cert = Some(verifies && !is_mixed);
@@ -127,7 +136,7 @@ impl EtcdSettings {
             Some(tls) => ClientPort::Encrypted(tls),
         };
         config.security.tls = peers;
-        Ok(())
+        Ok(lockouts)
     }
 
     fn load(&self, tls: &PortTls, port: &str, config: &Config) -> Result<Arc<NodeTls>, Failure> {

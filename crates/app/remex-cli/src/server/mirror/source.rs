@@ -40,8 +40,9 @@ impl SourceOptions {
         })?;
         let endpoints = crate::options::without_prefix(endpoints)?;
         let identity = self.source_cert.as_deref().zip(self.source_key.as_deref());
-        let tls = (self.source_cacert.is_some() || identity.is_some())
-            .then(|| ClientTls::load(self.source_cacert.as_deref(), identity))
+        let has_files = self.source_cacert.is_some() || identity.is_some();
+        let tls = (has_files || endpoints.iter().any(|it| it.tls().is_some()))
+            .then(|| ClientTls::load_foreign(self.source_cacert.as_deref(), identity))
             .transpose()
             .map_err(|error| {
                 Failure::usage(error).hint("check --source-cacert, --source-cert and --source-key")
@@ -54,7 +55,10 @@ impl SourceOptions {
                 Credentials::Password(name.clone(), password.text)
             }
         };
-        let members = endpoints.iter().map(|it| (it.authority(), tls.clone().or(it.tls())));
+        let members = endpoints.iter().map(|endpoint| {
+            let uses_tls = has_files || endpoint.tls().is_some();
+            (endpoint.authority(), tls.clone().filter(|_| uses_tls))
+        });
         let urls: Vec<String> = endpoints.iter().map(ToString::to_string).collect();
         Ok((Link::unconnected(members.collect(), credentials), urls.join(",")))
     }

@@ -27,6 +27,11 @@ const SECTION_KEYS: [(&str, [&str; 2]); 9] = [
     ("allowed-hostname", ["client-cert-allowed-hostname", "peer-cert-allowed-hostname"]),
 ];
 
+/// The sections that have the names of etcd's inner fields, with the option for their key `CRLFile`. The file has no other place
+/// for a revocation list.
+const REVOCATION_SECTIONS: [(&str, &str); 2] =
+    [("clienttlsinfo", "client-crl-file"), ("peertlsinfo", "peer-crl-file")];
+
 /// Reads the file. As in etcd, an unknown key is no error, and letter case does not matter.
 pub(super) fn read(path: &Path) -> Result<Given, String> {
     let text =
@@ -41,6 +46,14 @@ fn parse(text: &str) -> Result<Given, String> {
     for (key, value) in entries(&document)? {
         if let Some(side) = SECTIONS.iter().position(|section| *section == key) {
             read_section(&mut given, side, value).map_err(|why| format!("{key}: {why}"))?;
+        } else if let Some((_, name)) = REVOCATION_SECTIONS.iter().find(|it| it.0 == key) {
+            for (field, value) in entries(value).map_err(|why| format!("{key}: {why}"))? {
+                if field == "crlfile" {
+                    set(&mut given, name, value)?;
+                } else {
+                    unknown.push(format!("{key}.{field}"));
+                }
+            }
         } else if key == DISCOVERY_SECTION {
             given
                 .values
@@ -200,6 +213,13 @@ mod tests {
         ] {
             assert_eq!(parse(text).unwrap().get(name), value, "{text}");
         }
+    }
+
+    #[test]
+    fn revocation_lists_have_the_names_of_inner_fields() {
+        let given = parse("ClientTLSInfo: {CRLFile: a}\npeerTLSInfo: {crlFile: b}").unwrap();
+        assert_eq!(given.get("client-crl-file"), Some("a"));
+        assert_eq!(given.get("peer-crl-file"), Some("b"));
     }
 
     #[test]

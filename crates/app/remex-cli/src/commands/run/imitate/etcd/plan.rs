@@ -404,7 +404,7 @@ mod tests {
             ("--proxy on", "every member serves them"),
             ("--discovery-srv example.test", "--discovery-srv for a new member"),
             ("--listen-peer-urls unix://peer:1", "only over TCP"),
-            ("--peer-crl-file a", "no revocation lists"),
+            (&format!("{https} --auto-tls --tls-max-version TLS1.1"), "use TLS1.2 or TLS1.3"),
             ("--listen-client-urls localhost:1", "expected http://HOST:PORT"),
             ("--initial-cluster a=http://localhost:1", "no entry default="),
             ("--initial-cluster-state existing", "no other member"),

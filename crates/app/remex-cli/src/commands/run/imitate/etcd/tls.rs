@@ -24,9 +24,11 @@ pub(super) fn of(
     urls: &[ListenUrl<impl Display>],
     remarks: &mut Vec<String>,
 ) -> Result<Option<PortTls>, String> {
-    let (prefix, names, hosts) = match side {
-        Side::Client => ("", CLIENT_NAMES, "client-cert-allowed-hostname"),
-        Side::Peer => ("peer-", "peer-cert-allowed-cn", "peer-cert-allowed-hostname"),
+    let (prefix, names, hosts, list) = match side {
+        Side::Client => ("", CLIENT_NAMES, "client-cert-allowed-hostname", "client-crl-file"),
+        Side::Peer => {
+            ("peer-", "peer-cert-allowed-cn", "peer-cert-allowed-hostname", "peer-crl-file")
+        }
     };
     let [cert, key, trusted] =
         FILES.map(|name| given.get(&format!("{prefix}{name}")).map(PathBuf::from));
@@ -56,11 +58,7 @@ pub(super) fn of(
     rules.names_users = side == Side::Client && authenticates;
     rules.allowed_hosts = given.list(hosts).map(str::to_owned).collect();
     rules.allowed_names = given.list(names).map(str::to_owned).collect();
-    rules.requires_tls13 = match given.get("tls-min-version") {
-        None | Some("TLS1.2") => false,
-        Some("TLS1.3") => true,
-        Some(other) => return Err(format!("--tls-min-version is {other}; use TLS1.2 or TLS1.3")),
-    };
+    read_protocols(given, &mut rules, remarks)?;
     let is_restricted = !(rules.allowed_hosts.is_empty() && rules.allowed_names.is_empty());
     let verifies_peers = side == Side::Peer && identity.is_some();
     if trusted.is_none() && (authenticates || is_restricted || verifies_peers) {
@@ -81,5 +79,53 @@ pub(super) fn of(
                 .to_owned(),
         );
     }
+    rules.revocation_list = given.get(list).map(PathBuf::from);
+    if rules.revocation_list.is_some() && trusted.is_none() {
+        remarks.push(format!(
+            "--{list} has no effect without --{prefix}trusted-ca-file, because the port asks for no \
+             certificates"
+        ));
+    }
+    // With `--peer-auto-tls`, etcd ignores these files too.
+    if verifies_peers {
+        rules.client_identity = read_client_identity(given)?;
+    }
     Ok(Some(PortTls { identity, trusted, rules }))
+}
+
+fn read_client_identity(given: &Given) -> Result<Option<(PathBuf, PathBuf)>, String> {
+    match (given.get("peer-client-cert-file"), given.get("peer-client-key-file")) {
+        (Some(cert), Some(key)) => Ok(Some((cert.into(), key.into()))),
+        (None, None) => Ok(None),
+        _ => Err("--peer-client-cert-file and --peer-client-key-file need each other".to_owned()),
+    }
+}
+
+/// Reads the versions of TLS and the cipher suites, which apply to both sides.
+fn read_protocols(
+    given: &Given,
+    rules: &mut ForeignRules,
+    remarks: &mut Vec<String>,
+) -> Result<(), String> {
+    let is_tls13 = |name| match given.get(name) {
+        None => Ok(None),
+        Some("TLS1.2") => Ok(Some(false)),
+        Some("TLS1.3") => Ok(Some(true)),
+        Some(other) => Err(format!("--{name} is {other}; use TLS1.2 or TLS1.3")),
+    };
+    rules.requires_tls13 = is_tls13("tls-min-version")? == Some(true);
+    rules.refuses_tls13 = is_tls13("tls-max-version")? == Some(false);
+    if rules.requires_tls13 && rules.refuses_tls13 {
+        return Err(
+            "--tls-min-version is above --tls-max-version; leave one of them out".to_owned()
+        );
+    }
+    rules.cipher_suites = given.list("cipher-suites").map(str::to_owned).collect();
+    let missing = rules.unsupported_cipher_suites().join(", ");
+    let remark =
+        format!("Remex lacks these entries of --cipher-suites, so clients need another: {missing}");
+    if !missing.is_empty() && !remarks.contains(&remark) {
+        remarks.push(remark);
+    }
+    Ok(())
 }

@@ -1,11 +1,32 @@
 //! Certificates that were made for etcd. They do not say whether they belong to a node or a client, so each port has its own
 //! certificate and its own CAs.
+//!
+//! They are verified by the rules of Go 1.26, because the TLS library follows those of browsers, which differ in both
+//! directions. The library ignores the period, the usages and the path length of a trusted CA. It refuses certificates that
+//! `openssl` creates by default, and every constraint on URIs or email addresses.
+//!
+//! [`trust`] connects the rules to the library. [`parsed`] has those for one certificate, and [`search`] those for a chain.
+//! The table `tests/chains.txt` has a case for each rule.
+
+mod constraints;
+pub(crate) mod files;
+mod names;
+mod parsed;
+mod policies;
+pub(crate) mod purpose;
+mod refusal;
+pub(crate) mod revocation;
+mod search;
+mod signature;
+mod suites;
+pub(crate) mod trust;
 
 use std::io;
+use std::path::PathBuf;
 
 use rustls::pki_types::CertificateDer;
 
-use crate::certificate::{is_valid_for, parse_x509};
+use self::parsed::Parsed;
 use crate::{Kind, Subject};
 
 /// Who may use a port with [foreign certificates](crate::NodeTls::load_foreign). By default, everyone with a certificate of
@@ -23,20 +44,23 @@ pub struct ForeignRules {
     pub allowed_hosts: Vec<String>,
     /// Whether the port refuses TLS 1.2.
     pub requires_tls13: bool,
+    /// Whether the port refuses TLS 1.3.
+    pub refuses_tls13: bool,
+    /// Unless this list is empty, the port accepts TLS 1.2 only with these cipher suites, by their names in Go.
+    pub cipher_suites: Vec<String>,
+    /// A file with the serial numbers of revoked certificates. While it is unusable, no certificate opens the port.
+    pub revocation_list: Option<PathBuf>,
+    /// The certificate and the key with which this node connects to other nodes, instead of those of the port.
+    pub client_identity: Option<(PathBuf, PathBuf)>,
 }
 
 impl ForeignRules {
     /// Checks a certificate of a trusted CA, and returns its owner.
     pub(crate) fn admit(&self, der: &CertificateDer<'_>, subject: Subject) -> io::Result<Subject> {
         let Self { allowed_names: names, allowed_hosts: hosts, .. } = self;
-        let certificate = parse_x509(der).map_err(io::Error::other)?;
-        // Go uses the last of several common names, and compares a host with a wildcard as plain text.
-        let name = certificate.subject().iter_common_name().last();
-        let name = name.and_then(|name| name.as_str().ok()).unwrap_or_default().to_owned();
-        let has_host = |host: &String| {
-            is_valid_for(der, host.trim_matches(['[', ']']))
-                || subject.hosts.iter().any(|own| own.eq_ignore_ascii_case(host))
-        };
+        let certificate = Parsed::new(der)?;
+        let name = certificate.common_name();
+        let has_host = |host: &String| certificate.names.iter().any(|own| own.covers(host));
         if !(names.is_empty() || names.contains(&name))
             || !(hosts.is_empty() || hosts.iter().any(has_host))
         {

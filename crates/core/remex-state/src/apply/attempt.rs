@@ -17,7 +17,7 @@ use super::retry::RequestId;
 use super::stop::Stop;
 use super::transaction::Reads;
 use super::write::{RevisionWriter, Writes};
-use super::{audit, auth, condition, import, mirror, quota, retry};
+use super::{audit, auth, condition, import, quota, read_only, retry};
 use crate::layers::Fetched;
 use crate::read::Change;
 use crate::state::State;
@@ -57,7 +57,7 @@ impl<E: Engine> Attempt<'_, E> {
         execute: impl FnOnce(&mut Attempt<'_, E>, Op) -> Result<Applied, Stop>,
     ) -> Result<Receipt, Stop> {
         let identity = auth::authorize(&proposal, &state.tables, &state.layers)?;
-        mirror::check_writable(&proposal.op, &state.tables)?;
+        read_only::check(&proposal.op, &state.tables)?;
         let Proposal { origin, request_key, op } = proposal;
         let sender = Sender { origin: origin.as_deref(), user: identity.user };
         let records = sender.describe(&op, &state.tables);

@@ -6,7 +6,7 @@ use remex_model::{Error, ErrorCode, Write};
 
 use super::plan::Planner;
 use super::stop::Stop;
-use super::{admin, auth, condition, mirror, quota};
+use super::{admin, auth, condition, quota, read_only};
 use crate::layers::Fetched;
 use crate::state::State;
 
@@ -14,7 +14,7 @@ use crate::state::State;
 pub(super) fn decide(state: &State<impl Engine>, proposal: &Proposal) -> Result<Vec<bool>, Stop> {
     let (State { tables, layers, .. }, fetched) = (state, &mut Fetched::new());
     let identity = auth::authorize(proposal, tables, layers)?;
-    mirror::check_writable(&proposal.op, tables)?;
+    read_only::check(&proposal.op, tables)?;
     if let Op::Irregular(irregular) = &proposal.op {
         condition::check(&irregular.conditions, layers, fetched)?;
     }

@@ -1,16 +1,14 @@
-//! Applies the writes of an importer that follows etcd, and keeps other writes away from its revisions.
+//! Applies the writes of an importer that follows etcd.
 //!
 //! After a gap, each key that has changed is written at the revision of its last change, and the deletes at the end of the
 //! gap. So the history before the gap stays valid, and the records equal those of etcd.
 
 #![warn(clippy::wildcard_enum_match_arm)]
 
-use remex_command::{Action, Applied, Op, Touch};
+use remex_command::Applied;
 use remex_engine::Engine;
 use remex_model::mirror::{Claim, Gap, Mirror, MirrorChange, MirrorWrite, Mode, Report, StepKind};
-use remex_model::{
-    Error, ErrorCode, Import, ImportedChange, MaintenanceWrite, Revision, SESSION_ID_MIN,
-};
+use remex_model::{Error, ErrorCode, Import, ImportedChange, Revision};
 
 use super::attempt::Attempt;
 use super::stop::Stop;
@@ -25,42 +23,6 @@ use crate::tables::audit::Class;
 
 /// The history ends after the oldest gap if there are more. It is part of the log format.
 const GAPS_MAX: usize = 100;
-
-/// Refuses an operation that would make a read-only mirror differ from etcd. Settings, users and backups belong to the mirror.
-pub(super) fn check_writable(op: &Op, tables: &Tables) -> Result<(), Error> {
-    let mirror = &tables.mirror.current;
-    if mirror.mode != Mode::ReadOnly || matches!(op, Op::Mirror(_)) {
-        return Ok(());
-    }
-    let is_compaction = matches!(op.regular(), Op::Maintenance(MaintenanceWrite::Compact(_)));
-    if is_compaction || op.footprint().any(changes_mirrored_data) {
-        return Err(mirror.refusal());
-    }
-    Ok(())
-}
-
-fn changes_mirrored_data(touch: Touch<'_>) -> bool {
-    match touch.action {
-        Action::Put(_)
-        | Action::SetLease
-        | Action::Delete
-        | Action::DeleteInSteps
-        | Action::Import => true,
-        // Clients open a session for any command.
-        Action::Grant | Action::Renew | Action::Revoke => touch.lease < SESSION_ID_MIN,
-        Action::Check(_)
-        | Action::Guard(_)
-        | Action::Compare(_)
-        | Action::Branch
-        | Action::Abort
-        | Action::Read(_)
-        | Action::Configure(..)
-        | Action::Initialize(..)
-        | Action::ChangeRules(_)
-        | Action::Admin(_)
-        | Action::Manage => false,
-    }
-}
 
 /// Ends the mirror if another write has created a revision, because etcd uses the same number.
 pub(super) fn end_after_other_write(tables: &mut Tables) {

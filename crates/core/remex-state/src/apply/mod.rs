@@ -10,7 +10,7 @@
 //!
 //! Each proposal takes these steps, and writes nothing before the last one:
 //!
-//! 1. `auth` checks its footprint against the permissions, and `mirror` whether the store is read-only.
+//! 1. `auth` checks its footprint against the permissions, and `read_only` whether a mirror refuses it.
 //! 2. [`apply_op`] selects the code for its operation.
 //! 3. `attempt` answers a retry with the stored result, and checks the conditions.
 //! 4. `plan` selects the branches of transactions, and `quota` checks their effect.
@@ -31,6 +31,7 @@ mod mirror;
 mod plan;
 mod queued_delete;
 mod quota;
+mod read_only;
 mod retry;
 mod rewind;
 mod stop;

@@ -20,7 +20,7 @@ const NDJSON: &str = "application/x-ndjson";
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 
 /// No line of a node is longer.
-const LINE_BYTES_MAX: usize = 16 << 20;
+const LINE_BYTES_MAX: usize = 32 << 20;
 
 /// Options of [`Client::export`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

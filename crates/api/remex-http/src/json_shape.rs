@@ -2,8 +2,8 @@
 
 use remex_model::{Error, ErrorCode, Limits};
 
-/// The longest value with every byte escaped fits. Decoders copy a string several times, also into their errors.
-const STRING_BYTES_MAX: usize = 7 * Limits::VALUE_BYTES_CEILING;
+/// Every string of the longest batch fits. Decoders copy a string several times, also into their errors.
+const STRING_BYTES_MAX: usize = Limits::HUGE_REQUEST_BYTES_MAX;
 
 /// Checks a body before it is decoded. An item is an element of a list or a member of an object, at any depth.
 ///

@@ -33,7 +33,7 @@ impl Payload {
             Self::Value | Self::Patch => limits.value_bytes_max,
             Self::Fields | Self::Writes => limits.request_bytes_max,
             Self::Pairs => pairs_bytes_max(limits),
-            Self::Export => remex_ops::import::BODY_BYTES_MAX,
+            Self::Export => remex_ops::import::BODY_BYTES_MAX.max(line_bytes_max(limits)),
             Self::Backup => Extract::ENCODED_BYTES_MAX,
         }
     }
@@ -49,6 +49,11 @@ impl Payload {
         };
         Memory::new(self.bytes_max(limits), response_bytes).decoded(decoding_factor)
     }
+}
+
+/// Returns the length of the longest line of an export. It can have a value twice: as JSON, and as escaped text.
+fn line_bytes_max(limits: &Limits) -> usize {
+    3 * limits.value_bytes_max + 12 * limits.key_chars_max + PAIR_JSON_BYTES
 }
 
 /// Returns the length of the longest valid body of a dialect: a batch, or one pair with every character escaped.

@@ -183,6 +183,31 @@ impl Op {
 
     /// Returns the first cluster version whose members all know the operation.
     pub fn since(&self) -> ClusterVersion {
+        match self.has_huge_values() {
+            true => self.format_since().max(ClusterVersion::HUGE_VALUES),
+            false => self.format_since(),
+        }
+    }
+
+    /// Returns whether the operation stores a huge value in any branch, or a limit that allows one.
+    fn has_huge_values(&self) -> bool {
+        let is_huge = |value: &Value| value.bytes.len() > Limits::VALUE_BYTES_CEILING;
+        if let Self::Import(import) = self.regular() {
+            let mut records = import.changes.iter().filter_map(|change| change.record.as_ref());
+            return records.any(|record| is_huge(&record.value));
+        }
+        self.footprint().any(|Touch { action, .. }| {
+            if let Action::Configure(setting, _, Some(value)) | Action::Initialize(setting, value) =
+                action
+            {
+                return value > Limits::ordinary_max(setting);
+            }
+            matches!(action, Action::Put(value) if is_huge(value))
+        })
+    }
+
+    /// Returns the first cluster version whose members can all decode the operation.
+    fn format_since(&self) -> ClusterVersion {
         match self {
             Self::Writes { conditions, writes } => {
                 newest(conditions, Condition::since).max(newest(writes, Write::since))
@@ -253,4 +278,49 @@ impl Applied {
 
 fn newest<T>(parts: &[T], since: impl Fn(&T) -> ClusterVersion) -> ClusterVersion {
     parts.iter().map(since).max().unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+
+    use super::*;
+    use crate::{ImportedChange, Operation, Record, Setting, SettingId};
+
+    /// Returns operations that store a value of this size, or allow one.
+    fn with_value_bytes(bytes: usize) -> [Op; 5] {
+        let value = Value::raw(vec![0; bytes]);
+        let put = Write::Put { key: "k".into(), value: value.clone(), lease: 0 };
+        let otherwise = vec![Operation::Write(put.clone())];
+        let record = Record {
+            create_revision: Revision(2),
+            mod_revision: Revision(2),
+            version: 1,
+            lease: 0,
+            owner: 0,
+            time_ms: 0,
+            value,
+        };
+        let changes = vec![ImportedChange::new("k".into(), Revision(2), Some(record))];
+        let limit = bytes as u64;
+        [
+            Op::writes(vec![put]),
+            Op::Transaction(Box::new(Transaction { comparisons: vec![], then: vec![], otherwise })),
+            Op::Import(Box::new(Import { changes, ..Import::default() })),
+            Op::writes(vec![Write::SetFirst { setting: Setting::ValueBytes, value: limit }]),
+            Op::Settings(vec![SettingChange::new(
+                SettingId::VALUE_BYTES,
+                Bytes::new(),
+                Some(limit),
+            )]),
+        ]
+    }
+
+    #[test]
+    fn only_huge_values_and_their_limits_need_their_cluster_version() {
+        let needs_version = |op: Op| op.since() >= ClusterVersion::HUGE_VALUES;
+        let bytes = Limits::VALUE_BYTES_CEILING;
+        assert_eq!(with_value_bytes(bytes).map(needs_version), [false; 5]);
+        assert_eq!(with_value_bytes(bytes + 1).map(needs_version), [true; 5]);
+    }
 }

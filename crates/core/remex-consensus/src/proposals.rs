@@ -20,6 +20,9 @@ use remex_model::{ProposalId, Term};
 
 use crate::Message;
 
+/// A message with proposals gets one more period before its retry for each such size. An early copy would delay the original.
+const BYTES_PER_RETRY_PERIOD: u64 = 2 << 20;
+
 /// The term of the leader that received a proposal. `batch` is the number of the message to this
 /// leader, or `None` if this node was the leader itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,6 +44,8 @@ struct Pending {
 struct Forwarded {
     term: Term,
     sent: u64,
+    /// Size of the commands.
+    bytes: u64,
     sequences: Vec<u64>,
 }
 
@@ -95,7 +100,8 @@ impl Proposals {
         let batch = self.last_batch;
         let commands = self.take(Sent { term, batch: Some(batch) }, bytes_max);
         let sequences = commands.iter().map(|proposed| proposed.id.sequence).collect();
-        self.forwarded.insert(batch, Forwarded { term, sent: now, sequences });
+        let bytes = commands.iter().map(|proposed| proposed.command.len() as u64).sum();
+        self.forwarded.insert(batch, Forwarded { term, sent: now, bytes, sequences });
         Message::Forward { session: self.session, batch, term, commands }
     }
 
@@ -175,12 +181,13 @@ impl Proposals {
     }
 
     /// Returns the messages with proposals to which the leader of `term` has not responded for
-    /// `retry_ticks`. A repeated message has the same number.
+    /// `retry_ticks`, or for longer if they are large. A repeated message has the same number.
     pub(crate) fn retries(&mut self, term: Term, now: u64, retry_ticks: u64) -> Vec<Message> {
         let (session, pending) = (self.session, &self.pending);
         let mut again = Vec::new();
         self.forwarded.retain(|&batch, forwarded| {
-            if now < forwarded.sent + retry_ticks {
+            let periods = 1 + forwarded.bytes / BYTES_PER_RETRY_PERIOD;
+            if now < forwarded.sent + periods * retry_ticks {
                 return true;
             }
             let sent = Some(Sent { term: forwarded.term, batch: Some(batch) });
@@ -309,5 +316,14 @@ mod tests {
         assert_eq!(proposals.tick(2), []);
         assert!(!proposals.has_waiting(), "a late refusal of an old forward has no effect");
         assert_ne!(first, second);
+    }
+
+    #[test]
+    fn large_forward_waits_longer_for_its_retry() {
+        let mut proposals = Proposals::new(7);
+        proposals.add(1, vec![0; 10 << 20].into(), 100);
+        forward(&mut proposals, 1, 0);
+        assert!(proposals.retries(Term(1), 17, 3).is_empty());
+        assert_eq!(proposals.retries(Term(1), 18, 3).len(), 1);
     }
 }

@@ -61,7 +61,9 @@ mod state;
 mod tables;
 mod turnover;
 
-pub use apply::{AppliedEntry, AppliedMembership, FirstTables, REVIVED_LEASE_MS, Rewound, work};
+pub use apply::{
+    AppliedEntry, AppliedMembership, FirstTables, OperationCounts, REVIVED_LEASE_MS, Rewound, work,
+};
 pub use error::{Fatal, ReadError};
 pub use flush::{FlushedBuffer, FrozenBuffer};
 pub use layers::rows::FIRST_EXPIRING_ROW;

@@ -11,6 +11,7 @@ use remex_model::auth::Rules;
 use remex_model::quota::QuotaUsage;
 use remex_model::{ClusterSettings, HistoryEnd, Index, Key, KeyRange, Membership, Revision, Term};
 
+use crate::apply::OperationCounts;
 use crate::error::Fatal;
 use crate::layers::Layers;
 use crate::options::{Options, SpaceOptions};
@@ -34,6 +35,8 @@ pub struct State<E> {
     /// Whether the next flush removes the history from the engine: see [`State::drop_history`].
     pub(crate) drops_history: bool,
     pub(crate) poisoned: bool,
+    /// The operations of the entry that is being applied.
+    pub(crate) operations: OperationCounts,
 }
 
 impl<E: Engine> State<E> {
@@ -61,7 +64,16 @@ impl<E: Engine> State<E> {
         if tables.space.options.compaction_age.is_some() && oldest > Revision(1) {
             tables.maintenance.current.raise_own_mark(oldest);
         }
-        Ok(Self { layers, tables, session, durable, drops_history: false, poisoned: false })
+        let operations = OperationCounts::default();
+        Ok(Self {
+            layers,
+            tables,
+            session,
+            durable,
+            drops_history: false,
+            poisoned: false,
+            operations,
+        })
     }
 
     /// Returns the last applied entry, or 0 before the first one.
@@ -98,6 +110,11 @@ impl<E: Engine> State<E> {
     /// Returns the state hash, which is equal on all nodes after the same entry.
     pub fn hash(&self) -> u64 {
         self.tables.meta.digest.0
+    }
+
+    /// Returns whether the store has ever had a [huge value](remex_model::ClusterVersion::HUGE_VALUES).
+    pub fn has_huge_values(&self) -> bool {
+        self.tables.meta.has_huge_values
     }
 
     /// Returns the settings of the cluster.

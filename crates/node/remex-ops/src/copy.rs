@@ -7,7 +7,7 @@
 
 use bytes::Bytes;
 use remex_model::{
-    Command, Consistency, Encoder, Error, ErrorCode, Get, Guard, Item, Key, KeyRange, List,
+    Command, Consistency, Encoder, Error, ErrorCode, Get, Guard, Item, Key, KeyRange, Limits, List,
     ReadOptions, RequestKey, Revision, Write, WriteResult, Written,
 };
 use sha2::{Digest, Sha256};
@@ -288,6 +288,8 @@ impl CopyKeys {
         let keys_max = limits.batch_writes_max / if self.is_move { 2 } else { 1 };
         let (limit, setting) = if keys > keys_max {
             (format!("{keys_max} keys"), "max-batch-ops 65536")
+        } else if bytes > limits.request_bytes_max.max(Limits::REQUEST_BYTES_CEILING) {
+            (format!("{} bytes", limits.request_bytes_max), "max-request-bytes 12MiB")
         } else if bytes > limits.request_bytes_max {
             (format!("{} bytes", limits.request_bytes_max), "max-request-bytes 8MiB")
         } else {
@@ -297,9 +299,7 @@ impl CopyKeys {
             "{} has more than {limit}, which do not fit into one atomic write",
             quoted(&self.from)
         );
-        let hint = format!(
-            "use longer prefixes, or set the limit to its maximum: remex settings {setting}"
-        );
+        let hint = format!("use longer prefixes, or raise the limit: remex settings {setting}");
         Err(Error::new(ErrorCode::RequestTooLarge, detail).hint(hint))
     }
 }

@@ -4,8 +4,9 @@ use bytes::Bytes;
 use remex_model::auth::Need;
 use remex_model::mirror::Mode;
 use remex_model::{
-    Consistency, Error, ExtendedCommand, Import, ImportedLease, Key, KeyRange, List, ListResponse,
-    Order, Outcome, ReadOptions, RequestKey, Revision, SettingId, Write,
+    ClusterVersion, Consistency, Error, ExtendedCommand, Import, ImportedLease, Key, KeyRange,
+    Limits, List, ListResponse, Order, Outcome, ReadOptions, RequestKey, Revision, SettingId,
+    Write,
 };
 
 use crate::context::Context;
@@ -36,6 +37,7 @@ pub(crate) async fn prepare(
             return Err(Status::fixed(Code::AlreadyExists, "the cluster already has keys"));
         }
         // A cluster whose members cannot apply an import must keep its keys.
+        check_huge_values(context, &request)?;
         write_command(context, ExtendedCommand::import(Import::default(), None)).await?;
         let delete = vec![Write::DeleteRange { range: KeyRange::all() }];
         revision = context.call.restarted().write_all(delete).await?.revision;
@@ -63,6 +65,22 @@ pub(super) async fn list_keys(
         options: ReadOptions::default(),
     };
     context.call.list(list, Consistency::Linearizable).await
+}
+
+/// The option of one member can allow huge values although other members are too old for them.
+fn check_huge_values(context: &Context, request: &PrepareImportRequest) -> Result<(), Status> {
+    let version = ClusterVersion::HUGE_VALUES;
+    let is_ordinary = request.value_bytes_max <= Limits::VALUE_BYTES_CEILING as u64;
+    if is_ordinary || context.admin().cluster().version >= version {
+        return Ok(());
+    }
+    let limits = context.call.service().limits();
+    let text = format!(
+        "the largest values need cluster version {version}; to raise it: remex settings \
+         max-request-bytes {} && remex settings max-value-bytes {}",
+        limits.request_bytes_max, limits.value_bytes_max
+    );
+    Err(Status::new(Code::FailedPrecondition, text))
 }
 
 fn check_limits(context: &Context, request: &PrepareImportRequest) -> Result<(), Status> {

@@ -2,11 +2,11 @@
 //!
 //! All labels come from the table of RPCs.
 
-use remex_model::{Metric, MetricKind, MetricValue, Series};
+use remex_model::{Metric, MetricKind, MetricValue, NodeRole, Series};
 use remex_server::MetricSource;
 
 use super::table::{Function, RPCS, Rpc};
-use crate::api::Api;
+use crate::api::{Api, VERSION};
 use crate::rpc_metrics::{Counter, RpcMetrics};
 use crate::space;
 use crate::status::Code;
@@ -30,6 +30,11 @@ impl MetricSource for Api {
                     .push(Series { labels: labels(rpc, None), value: calls.durations.value() });
             }
         }
+        let version = Series {
+            labels: vec![("server_version", VERSION.to_owned())],
+            value: MetricValue::Number(1.0),
+        };
+        let is_learner = self.admin().status().role == NodeRole::Learner;
         let metric = |name, help, kind, series| Metric { name, help, kind, series };
         vec![
             metric(
@@ -64,6 +69,17 @@ impl MetricSource for Api {
                 "etcd_server_quota_backend_bytes",
                 "The quota, or else the size at which the disk is full.",
                 space::limit_bytes(self) as f64,
+            ),
+            metric(
+                "etcd_server_version",
+                "The version of etcd that this node reports.",
+                MetricKind::Gauge,
+                vec![version],
+            ),
+            Metric::gauge(
+                "etcd_server_is_learner",
+                "1 if this node is a learner.",
+                is_learner.into(),
             ),
         ]
     }

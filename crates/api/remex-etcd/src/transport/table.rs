@@ -134,7 +134,8 @@ macro_rules! unary {
             Access::$access,
             Function::Unary(|context, request| {
                 Box::pin(async move {
-                    let response = $function(context, size::decode(context, request)?).await?;
+                    let request = size::decode(context, request).await?;
+                    let response = $function(context, request).await?;
                     Ok(typed(&method::$method, response))
                 })
             }),

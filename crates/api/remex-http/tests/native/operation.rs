@@ -59,6 +59,7 @@ fn documented_metrics_follow_naming_conventions() {
             "grpc_method",
             "grpc_service",
             "grpc_type",
+            "server_version",
         ];
         assert!(labels.iter().all(|label| known.contains(&&**label)), "{name}: {labels:?}");
     }

@@ -15,8 +15,12 @@ use super::budget::Budget;
 /// A client is slow if the server has had unsent responses for it during this whole time.
 const UNSENT_TIME_MAX: Duration = Duration::from_millis(500);
 
-/// A client that reads this much within [`UNSENT_TIME_MAX`] is not slow, however long its response is.
+/// A client that reads or sends this much within [`UNSENT_TIME_MAX`] is not slow, however long its response or its body is.
 const PROGRESS_BYTES: u64 = 1024 * 1024;
+
+/// The start of a long body counts as progress. It has arrived while the request has waited for memory, so the client has had no
+/// chance to show its speed.
+const BODY_START_BYTES: usize = 64 * 1024;
 
 /// A request that stops if its client disconnects runs for at least this time. The server cannot distinguish a client
 /// that has disconnected from a client that has only closed its sending side.
@@ -236,6 +240,15 @@ impl Activity {
         }
     }
 
+    /// Records that a body with reserved memory has grown by `bytes` from the length `before`.
+    pub(crate) fn record_body(&self, before: usize, bytes: usize) {
+        let after = before + bytes;
+        let has_started = before < BODY_START_BYTES && after >= BODY_START_BYTES;
+        if has_started || after as u64 / PROGRESS_BYTES > before as u64 / PROGRESS_BYTES {
+            self.record_progress(Instant::now());
+        }
+    }
+
     fn record_progress(&self, now: Instant) {
         self.written_bytes.store(0, Ordering::Relaxed);
         self.fast_until_us.store(self.since_opened_us(now + UNSENT_TIME_MAX), Ordering::Relaxed);
@@ -295,5 +308,16 @@ mod tests {
         activity.record_progress(Instant::now() + Duration::from_secs(3600));
         activity.record_write(None);
         assert!(!activity.is_slow());
+    }
+
+    #[test]
+    fn only_the_start_and_each_mebibyte_of_a_body_count_as_progress() {
+        let is_progress = |(before, bytes)| {
+            let activity = Activity::new(Admission::All, Budget::new(1));
+            activity.record_body(before, bytes);
+            activity.fast_until_us.load(Ordering::Relaxed) > 0
+        };
+        let parts = [(0, 1000), (1000, 100_000), (101_000, 900_000), (1_001_000, 100_000)];
+        assert_eq!(parts.map(is_progress), [false, true, false, true]);
     }
 }

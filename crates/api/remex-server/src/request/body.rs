@@ -12,8 +12,8 @@ use http_body_util::BodyExt;
 use remex_model::{Error, ErrorCode, Limits};
 
 /// A body of a rejected request is still read up to this size, and discarded. Otherwise the client may not get the
-/// response: closing a socket with unread input resets the connection.
-const DISCARD_BYTES_MAX: usize = Limits::REQUEST_BYTES_CEILING;
+/// response: closing a socket with unread input resets the connection. The longest request fits in Base64.
+const DISCARD_BYTES_MAX: usize = Limits::HUGE_REQUEST_BYTES_MAX / 2 * 3;
 
 /// Reads a body of at most `bytes_max` bytes until the deadline. Does not copy a body that arrives in one part.
 ///

@@ -47,6 +47,8 @@ pub struct RequestBody {
     connection: Arc<Activity>,
     /// Whether the connection must record that the server waits for the client to send more.
     has_reserved_memory: bool,
+    /// Size of the data that was read into the reserved memory.
+    received_bytes: usize,
     is_waiting: bool,
     /// Whether the client sends nothing before the response `100 Continue`, which the first read causes.
     awaits_continue: bool,
@@ -69,6 +71,7 @@ impl RequestBody {
             body,
             connection,
             has_reserved_memory: false,
+            received_bytes: 0,
             is_waiting: false,
             awaits_continue,
             start: None,
@@ -158,6 +161,13 @@ impl Body for RequestBody {
             Poll::Ready(None) => self.connection.is_http2() && !self.body.is_end_stream(),
             Poll::Ready(Some(_)) => false,
         };
+        if let Poll::Ready(Some(Ok(frame))) = &frame
+            && self.has_reserved_memory
+        {
+            let bytes = frame.data_ref().map_or(0, Bytes::len);
+            self.connection.record_body(self.received_bytes, bytes);
+            self.received_bytes += bytes;
+        }
         self.set_waiting(frame.is_pending() && !is_truncated);
         if is_truncated {
             let error = axum::Error::new("the client has stopped sending before its end");

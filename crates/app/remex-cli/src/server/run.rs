@@ -9,7 +9,7 @@ use std::time::Duration;
 use std::{future, io};
 
 use futures_util::future::OptionFuture;
-use remex::{Config, Fatal, Node, SecurityOptions, offline};
+use remex::{Config, Fatal, Node, OpenError, SecurityOptions, offline};
 use remex_dialects::{IMITATED_STORES, OptionNames};
 use remex_http::{Listener, NonHttpProtocol, Options, Port, ServerConfig, ServerTls};
 use tokio::runtime::Builder;
@@ -104,7 +104,7 @@ fn run_server(
     for line in &options.notes {
         match format {
             LogFormat::Text => output::note(line),
-            LogFormat::Json => tracing::info!(target: LOG_TARGET, "{line}"),
+            LogFormat::Json | LogFormat::EtcdJson => tracing::info!(target: LOG_TARGET, "{line}"),
         }
     }
     for warning in layers.warnings() {
@@ -208,7 +208,7 @@ async fn serve(
     let background = options.background.unwrap_or_else(|| Box::pin(future::pending()));
     let ended = tokio::select! {
         () = stop.requested() => Ok(()),
-        fatal = node.failed() => return Err(failed(fatal)),
+        fatal = node.failed() => return Err(not_running(server, fatal)),
         ended = &mut http => return Err(not_served(ended.map_err(io::Error::other).flatten())),
         Err(failure) = background => Err(failure),
         Some(failure) = OptionFuture::from(importer.map(|it| Box::pin(it.run()))) => Err(failure),
@@ -277,11 +277,23 @@ async fn open(
     join::resolve(&mut resolved, &server.join_urls, tls.clone()).await;
     let mut space = server.etcd.as_ref().map(|etcd| etcd.space).unwrap_or_default();
     space.expendable = Some(&remex_kube::EXPENDABLE_KEYS);
-    let mut node = Node::open_with_space(resolved, &security, space).await.map_err(not_opened)?;
+    let opened = Node::open_with_space(resolved, &security, space).await;
+    if server.etcd.is_some() && matches!(opened, Err(OpenError::Removed(_))) {
+        super::etcd::log_removal();
+    }
+    let mut node = opened.map_err(not_opened)?;
     node.set_object_storage(crate::s3::open);
     secure::warn_if_open(server, &config, &security);
     join::resolve_later(&mut node, &server.join_urls, tls.as_ref());
     Ok((node, config, security))
+}
+
+/// Returns the failure of a node that stopped by itself.
+fn not_running(server: &Server, fatal: Fatal) -> Failure {
+    if server.etcd.is_some() && matches!(fatal, Fatal::Removed(_)) {
+        super::etcd::log_removal();
+    }
+    failed(fatal)
 }
 
 /// Returns the failure of an HTTP server that stopped by itself.

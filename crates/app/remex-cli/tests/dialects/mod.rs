@@ -15,6 +15,7 @@ mod advice;
 mod as_commands;
 mod as_etcd;
 mod as_etcd_configuration;
+mod as_etcd_runbooks;
 mod as_hraftd;
 mod as_options;
 mod as_raft;

@@ -14,6 +14,7 @@
 //! | 7 | large deletes that the cluster finishes by itself |
 //! | 8 | any text as the name of a user or role; more users, roles and permissions |
 //! | 8 | mirrors of etcd |
+//! | 8 | values above 1.5 MiB, and the settings that allow them |
 //!
 //! Two nodes use the newest version that both support. The version of a cluster is part of its
 //! [`Membership`](crate::Membership). The first command that needs a newer version raises it, but only if
@@ -70,6 +71,9 @@ impl ClusterVersion {
 
     /// The first version in which a store records how far it has followed etcd.
     pub const MIRRORS: Self = Self(8);
+
+    /// The first version with *huge* values, which exceed [`Limits::VALUE_BYTES_CEILING`](crate::Limits::VALUE_BYTES_CEILING).
+    pub const HUGE_VALUES: Self = Self(8);
 
     /// Returns the first release of Remex that supports this version. Members cannot return to an earlier one.
     pub fn first_release(self) -> &'static str {

@@ -169,13 +169,19 @@ impl Settings {
     }
 
     /// Returns the limits of a node. `own` contains its options, which apply to limits that are not
-    /// stored.
+    /// stored. An option for [huge values](crate::ClusterVersion::HUGE_VALUES) also applies while the stored limit for values
+    /// is the default.
     pub fn limits(&self, own: &Limits) -> Limits {
         let limit = |setting, own: usize| {
             self.get(setting).and_then(|value| usize::try_from(value).ok()).unwrap_or(own)
         };
-        let value_bytes_max = limit(Setting::ValueBytes, own.value_bytes_max);
-        let request_bytes_max = limit(Setting::RequestBytes, own.request_bytes_max);
+        let mut value_bytes_max = limit(Setting::ValueBytes, own.value_bytes_max);
+        let mut request_bytes_max = limit(Setting::RequestBytes, own.request_bytes_max);
+        // Users of etcd add the option to a running cluster. Storing it would raise the cluster version before a value needs that.
+        if value_bytes_max == Limits::VALUE_BYTES_CEILING && own.value_bytes_max > value_bytes_max {
+            value_bytes_max = own.value_bytes_max;
+            request_bytes_max = request_bytes_max.max(own.request_bytes_max);
+        }
         Limits {
             key_chars_max: limit(Setting::KeyChars, own.key_chars_max),
             value_bytes_max,
@@ -233,5 +239,20 @@ mod tests {
         assert_eq!((limits.key_chars_max, limits.value_bytes_max), (10, 4_000_000));
         assert_eq!(limits.request_bytes_max, 4_000_000, "a request must hold the largest value");
         assert_eq!(limits.batch_writes_max, own.batch_writes_max);
+    }
+
+    #[test]
+    fn option_for_huge_values_replaces_only_the_stored_default() {
+        let own =
+            Limits { value_bytes_max: 10 << 20, request_bytes_max: 11 << 20, ..Limits::default() };
+        let limits = |stored| {
+            let values = [(Setting::ValueBytes, stored), (Setting::RequestBytes, 4 << 20)];
+            let values = values.map(|(setting, value)| ((Bytes::new(), setting), value)).into();
+            let limits = Settings { values, ..Settings::default() }.limits(&own);
+            (limits.value_bytes_max, limits.request_bytes_max)
+        };
+        assert_eq!(limits(1536 << 10), (10 << 20, 11 << 20));
+        assert_eq!(limits(1 << 20), (1 << 20, 4 << 20));
+        assert_eq!(limits(3 << 20), (3 << 20, 4 << 20));
     }
 }

@@ -94,7 +94,7 @@ settings! {
         default: 4096,
     };
 
-    /// Maximum size of a value.
+    /// Maximum size of a value. More than the default needs cluster version 8.
     VALUE_BYTES = Definition {
         number: 1,
         since: 3,
@@ -103,12 +103,12 @@ settings! {
         group: Group::General,
         allows_prefix: false,
         unit: Unit::Bytes,
-        // The maximum is the request limit of etcd.
-        range: 1..=3 * MIB / 2,
+        // These are the default of etcd for requests, and the highest limit that it recommends.
+        range: 1..=10 * MIB,
         default: 3 * MIB / 2,
     };
 
-    /// Maximum size of a batch or a transaction. A value below `max-value-bytes` counts as that limit.
+    /// Maximum size of a batch or a transaction. A value below `max-value-bytes` counts as that limit. More than 8 MiB needs cluster version 8.
     REQUEST_BYTES = Definition {
         number: 2,
         since: 3,
@@ -117,8 +117,8 @@ settings! {
         group: Group::General,
         allows_prefix: false,
         unit: Unit::Bytes,
-        // A request becomes one log entry, and one message to each peer.
-        range: 1..=8 * MIB,
+        // A request becomes one log entry, and one message to each peer, which can have 16 MiB.
+        range: 1..=12 * MIB,
         default: 2 * MIB,
     };
 

@@ -45,10 +45,17 @@ impl Default for Limits {
 impl Limits {
     /// Highest allowed setting of [`Limits::key_chars_max`].
     pub const KEY_CHARS_CEILING: usize = to_usize(*SettingId::KEY_CHARS.range().end());
-    /// Highest allowed setting of [`Limits::value_bytes_max`].
-    pub const VALUE_BYTES_CEILING: usize = to_usize(*SettingId::VALUE_BYTES.range().end());
-    /// Highest allowed setting of [`Limits::request_bytes_max`].
-    pub const REQUEST_BYTES_CEILING: usize = to_usize(*SettingId::REQUEST_BYTES.range().end());
+    /// Highest setting of [`Limits::value_bytes_max`] that needs no [newer cluster version](crate::ClusterVersion::HUGE_VALUES).
+    /// [`SettingId::range`] has the highest one.
+    pub const VALUE_BYTES_CEILING: usize = 1536 << 10;
+    /// Like [`Limits::VALUE_BYTES_CEILING`], for [`Limits::request_bytes_max`].
+    pub const REQUEST_BYTES_CEILING: usize = 8 << 20;
+    /// No cluster has a longer value.
+    #[doc(hidden)]
+    pub const HUGE_VALUE_BYTES_MAX: usize = to_usize(*SettingId::VALUE_BYTES.range().end());
+    /// No cluster accepts a longer batch or transaction.
+    #[doc(hidden)]
+    pub const HUGE_REQUEST_BYTES_MAX: usize = to_usize(*SettingId::REQUEST_BYTES.range().end());
     /// Highest allowed setting of [`Limits::batch_writes_max`].
     pub const BATCH_WRITES_CEILING: usize = to_usize(*SettingId::BATCH_WRITES.range().end());
 
@@ -62,6 +69,16 @@ impl Limits {
             (SettingId::TRANSACTION_OPERATIONS, self.transaction_operations_max),
         ];
         limits.into_iter().map(|(setting, value)| (setting, value as u64))
+    }
+
+    /// Returns the highest value of a setting that needs no [newer cluster version](crate::ClusterVersion::HUGE_VALUES).
+    #[doc(hidden)]
+    pub fn ordinary_max(setting: SettingId) -> u64 {
+        match setting {
+            SettingId::VALUE_BYTES => Self::VALUE_BYTES_CEILING as u64,
+            SettingId::REQUEST_BYTES => Self::REQUEST_BYTES_CEILING as u64,
+            _ => *setting.range().end(),
+        }
     }
 
     /// Returns the limits with which a node starts. The default limit for values falls to a lower limit for requests, but
@@ -129,12 +146,13 @@ impl Limits {
 }
 
 /// Returns the hint of an error: `advice`, and the command that raises the limit. Omits the command if
-/// `limit` cannot be raised.
+/// `limit` cannot be raised. It suggests a value that needs a newer cluster version only if no other one is left.
 fn hint(advice: &str, setting: SettingId, limit: usize) -> String {
-    let (name, ceiling) = (setting.name(), *setting.range().end());
-    if limit >= to_usize(ceiling) {
+    let ceilings = [Limits::ordinary_max(setting), *setting.range().end()];
+    let Some(ceiling) = ceilings.into_iter().find(|ceiling| to_usize(*ceiling) > limit) else {
         return advice.to_owned();
-    }
+    };
+    let name = setting.name();
     let ceiling = setting.unit().format(ceiling);
     format!("{advice}, or raise the cluster setting {name}: remex settings {name} {ceiling}")
 }
@@ -147,7 +165,8 @@ mod tests {
     fn hint_names_setting_only_below_its_ceiling() {
         let hint = |max| Limits::value_too_large(max + 1, max).hint.unwrap().to_string();
         assert!(hint(16).ends_with("remex settings max-value-bytes 1536KiB"));
-        assert_eq!(hint(Limits::VALUE_BYTES_CEILING), "store a smaller value");
+        assert!(hint(Limits::VALUE_BYTES_CEILING).ends_with("max-value-bytes 10MiB"));
+        assert_eq!(hint(Limits::HUGE_VALUE_BYTES_MAX), "store a smaller value");
     }
 
     #[test]
@@ -163,7 +182,9 @@ mod tests {
     #[test]
     fn check_rejects_settings_out_of_range() {
         assert_eq!(Limits::default().check(), Ok(()));
-        let large = Limits { value_bytes_max: 2_000_000, ..Limits::default() };
+        let huge = Limits { request_bytes_max: 12 << 20, ..Limits::default() };
+        assert_eq!(Limits { value_bytes_max: 10 << 20, ..huge }.check(), Ok(()));
+        let large = Limits { value_bytes_max: (10 << 20) + 1, ..huge };
         assert!(large.check().is_err_and(|text| text.contains("max-value-bytes")));
         let zero = Limits { key_chars_max: 0, ..Limits::default() };
         assert!(zero.check().is_err_and(|text| text.contains("max-key-chars")));

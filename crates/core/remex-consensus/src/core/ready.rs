@@ -12,6 +12,12 @@ use crate::{Effect, Entry, EntryKind, FetchId, HardState, Message, RaftMessage};
 /// Limit for one request for older entries, in bytes.
 const FETCH_BYTES: usize = 1024 * 1024;
 
+/// A longer message has a single large entry.
+const LARGE_ENTRY_BYTES: usize = 1024 * 1024;
+
+/// Limit for the large entries that a follower has not acknowledged. They fit into the queue of its connection.
+const LARGE_INFLIGHT_BYTES_MAX: usize = 24 * 1024 * 1024;
+
 impl Core {
     /// Carries out the work of the Raft library, until no work is left.
     pub(super) fn process_ready(&mut self, effects: &mut Vec<Effect>) {
@@ -195,7 +201,21 @@ impl Core {
     }
 
     pub(super) fn send_raft(&mut self, message: eraftpb::Message, effects: &mut Vec<Effect>) {
+        if !message.entries.is_empty() {
+            self.limit_inflight_messages(&message);
+        }
         self.send(NodeId(message.to), Message::Raft(RaftMessage(message)), effects);
+    }
+
+    /// The Raft library counts unacknowledged messages, but not their bytes. One large entry can exceed the limit of a message,
+    /// so its follower gets fewer messages at a time.
+    fn limit_inflight_messages(&mut self, message: &eraftpb::Message) {
+        let bytes: usize = message.entries.iter().map(|entry| entry.data.len()).sum();
+        let mut count_max = self.config.inflight_messages_max;
+        if bytes > LARGE_ENTRY_BYTES {
+            count_max = count_max.min((LARGE_INFLIGHT_BYTES_MAX / bytes).max(1));
+        }
+        self.raft.raft.adjust_max_inflight_msgs(message.to, count_max);
     }
 
     fn apply(&mut self, committed: Vec<eraftpb::Entry>, effects: &mut Vec<Effect>) {

@@ -28,6 +28,7 @@ mod forecast;
 mod import;
 mod lease;
 mod mirror;
+mod operation_counts;
 mod plan;
 mod queued_delete;
 mod quota;
@@ -62,6 +63,7 @@ use crate::read::Change;
 use crate::state::State;
 
 pub use adoption::FirstTables;
+pub use operation_counts::OperationCounts;
 pub use rewind::{REVIVED_LEASE_MS, Rewound};
 
 /// Number of commands whose records are prefetched together.
@@ -82,6 +84,8 @@ pub struct AppliedEntry {
     pub rules: Option<Arc<Rules>>,
     /// The key of each [`Op::Update`], and whether it was refused because another write was faster.
     pub updates: Vec<(Key, bool)>,
+    /// The operations on keys, for the metrics.
+    pub operations: OperationCounts,
 }
 
 /// The result of applying a membership change. All nodes get the same result.
@@ -141,6 +145,7 @@ impl<E: Engine> State<E> {
             settings: None,
             rules: None,
             updates: Vec::new(),
+            operations: OperationCounts::default(),
         };
         let settings = Arc::clone(self.settings());
         let rules_revision = self.rules().revision;
@@ -158,6 +163,7 @@ impl<E: Engine> State<E> {
             "no change is after the revision of the store"
         );
         applied.revision = self.tables.meta.revision;
+        applied.operations = std::mem::take(&mut self.operations);
         if !Arc::ptr_eq(&settings, self.settings()) {
             applied.settings = Some(Arc::clone(self.settings()));
         }

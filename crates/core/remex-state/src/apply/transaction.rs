@@ -12,7 +12,7 @@ use crate::error::{Fatal, ReadError};
 use crate::layers::Fetched;
 use crate::state::State;
 
-/// Maximum size of all keys and values that one transaction returns, in bytes.
+/// Maximum size of all keys and values that one transaction returns, in bytes. Only its first key may exceed it.
 const READ_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// Memory that a key in a result uses in addition to its name and value, in bytes.
@@ -76,8 +76,9 @@ impl Reads {
     ) -> Result<Option<ListResponse>, Fatal> {
         let Some(left) = &mut self.bytes_left else { return Ok(None) };
         if *left == 0 {
-            // One key shows whether keys are missing in the result.
+            // One key shows whether keys are missing in the result, and its value may be large.
             list.limit = 1;
+            list.keys_only = true;
         }
         let mut page = match state.list(&list) {
             Ok(page) => page,
@@ -86,8 +87,9 @@ impl Reads {
         };
         let mut fits = |item: &Item| {
             let bytes = ITEM_BYTES + item.key.bytes().len() + item.record.value.bytes.len();
-            *left = left.checked_sub(bytes).unwrap_or_default();
-            *left > 0
+            let is_first = *left == READ_BYTES_MAX;
+            *left = left.saturating_sub(bytes);
+            is_first || *left > 0
         };
         if let Some(position) = page.items.iter().position(|item| !fits(item)) {
             page.items.truncate(position);

@@ -6,11 +6,13 @@
 //! The functions lock the state only for short times, like [`list`](crate::list()), so they delay no writes. They stop soon after
 //! [`ATOMIC_BYTES_MAX`].
 
+use std::collections::BTreeSet;
 use std::ops::{Bound, Deref};
 
+use bytes::Bytes;
 use remex_command::{Action, Footprint, Keys, Op};
 use remex_engine::Engine;
-use remex_model::{Comparison, Field, Guard, Order, Transaction, Write};
+use remex_model::{Comparison, Field, Guard, Key, Order, Transaction, Write};
 
 use super::comparison::{Comparer, embedded_bytes_max, json_bytes, needs_value};
 use crate::error::ReadError;
@@ -71,9 +73,19 @@ pub fn of_op<E: Engine, S: Deref<Target = State<E>>>(
     op: &Op,
     branches: Branches,
 ) -> Result<Work, ReadError> {
-    let mut meter = Meter { state, branches, work: Work::default(), comparer: Comparer::default() };
+    let (work, comparer, compared) = Default::default();
+    let mut meter = Meter { state, branches, work, comparer, compared };
     meter.measure(op.footprint())?;
     Ok(meter.work)
+}
+
+/// Returns the size of the value of a key, or 0. Reads no value from a value file.
+///
+/// # Errors
+/// Returns an error if the engine fails.
+pub fn value_bytes(state: &State<impl Engine>, key: &Bytes) -> Result<usize, ReadError> {
+    let Some(record) = state.layers.get_lazy(key, None)? else { return Ok(0) };
+    Ok(record.head()?.value_bytes)
 }
 
 /// Returns the work of deleting all keys of a lease.
@@ -143,6 +155,8 @@ struct Meter<G> {
     branches: Branches,
     work: Work,
     comparer: Comparer,
+    /// The keys that a comparison has read. A transaction reads each of them only once.
+    compared: BTreeSet<Key>,
 }
 
 impl<E: Engine, S: Deref<Target = State<E>>, G: Fn() -> S> Meter<G> {
@@ -193,6 +207,7 @@ impl<E: Engine, S: Deref<Target = State<E>>, G: Fn() -> S> Meter<G> {
         let (mut result, mut bytes) = (None, self.work.json_bytes);
         let mut embedded_bytes = 0;
         let access = Access::Compare { needs_value: needs_value(comparison) };
+        let bytes_before = self.work.bytes;
         self.visit(Keys::Range(&comparison.range), access, |record| {
             if let Field::Json { .. } = comparison.field {
                 embedded_bytes += embedded_bytes_max(&record.value.bytes);
@@ -200,6 +215,11 @@ impl<E: Engine, S: Deref<Target = State<E>>, G: Fn() -> S> Meter<G> {
             bytes = Transaction::JSON_BYTES_MAX.min(bytes + json_bytes(comparison, record));
             *result.insert(embedded_bytes <= ATOMIC_BYTES_MAX && holds(Some(record)))
         })?;
+        // The values of repeated comparisons still count, because the meter reads them again.
+        let single_key = comparison.range.as_key().filter(|_| !needs_value(comparison));
+        if single_key.is_some_and(|key| !self.compared.insert(key)) {
+            self.work.bytes = bytes_before;
+        }
         self.work.bytes += embedded_bytes;
         let result = result.unwrap_or_else(|| holds(None));
         (self.comparer, self.work.json_bytes) = (comparer, bytes);

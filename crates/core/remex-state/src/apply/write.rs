@@ -10,6 +10,7 @@ use remex_model::{
 };
 
 use super::lease::RevokeStep;
+use super::operation_counts::OperationCounts;
 use super::transaction;
 use super::transaction::Reads;
 use super::work::leased_bytes;
@@ -56,6 +57,7 @@ pub(super) struct RevisionWriter<'a, E> {
     pub(super) is_expiry: bool,
     /// Leases that end if no key is attached to them after the command.
     detached: BTreeSet<u64>,
+    operations: OperationCounts,
 }
 
 impl<'a, E: Engine> RevisionWriter<'a, E> {
@@ -78,6 +80,7 @@ impl<'a, E: Engine> RevisionWriter<'a, E> {
             has_repeated_key: false,
             is_expiry: false,
             detached: BTreeSet::new(),
+            operations: OperationCounts::default(),
             state,
             changes,
         }
@@ -97,6 +100,7 @@ impl<'a, E: Engine> RevisionWriter<'a, E> {
         for write in writes {
             results.push(match write {
                 Write::Transaction(it) => {
+                    self.state.operations.add(OperationCounts::of_ranges(it.comparisons.len()));
                     let run = &mut |operation| self.run_operation(operation);
                     WriteResult::Transaction(transaction::execute(*it, &mut branches, run)?)
                 }
@@ -115,7 +119,9 @@ impl<'a, E: Engine> RevisionWriter<'a, E> {
         match operation {
             Operation::Write(write) => self.write(write).map(OperationResult::Write),
             Operation::Read(list) => {
-                self.reads.execute(self.state, list).map(OperationResult::Read)
+                let page = self.reads.execute(self.state, list)?;
+                self.operations.ranges += u64::from(page.is_some());
+                Ok(OperationResult::Read(page))
             }
         }
     }
@@ -125,6 +131,7 @@ impl<'a, E: Engine> RevisionWriter<'a, E> {
         match write {
             Write::Put { key, value, lease } => self.put(key, value, lease),
             Write::Delete { key } => {
+                self.operations.deletes += 1;
                 let previous = self.delete(key.bytes().clone(), None)?;
                 let count = u64::from(previous.is_some());
                 Ok(WriteResult::Deleted { count, previous: self.returned(previous) })
@@ -172,6 +179,7 @@ impl<'a, E: Engine> RevisionWriter<'a, E> {
         let (mut count, mut bytes) = (0, 0);
         while let Some(key) = keys.next() {
             let previous = self.delete(key.clone(), None)?;
+            self.operations.deletes += 1;
             count += u64::from(previous.is_some());
             bytes += leased_bytes(&key, previous.as_ref());
             if bytes >= bytes_max && keys.len() > 0 {
@@ -188,6 +196,7 @@ impl<'a, E: Engine> RevisionWriter<'a, E> {
     /// Stamps the revision, and corrects the recorded changes of keys that were written more than once, or that have expired.
     pub(super) fn finish(self) {
         let Self { state, revision, changes, first_change, first_line, .. } = self;
+        state.operations.add(self.operations.grouped());
         if self.has_repeated_key {
             // The first write of a key has replaced the record of the revision before.
             let mut replaced = BTreeMap::new();
@@ -230,6 +239,7 @@ impl<'a, E: Engine> RevisionWriter<'a, E> {
     }
 
     fn put(&mut self, key: Key, value: Value, lease: u64) -> Result<WriteResult, Fatal> {
+        self.operations.puts += 1;
         let (mod_revision, owner, time_ms) = (self.revision, self.user_id, self.state.time_ms());
         let (effect, record) =
             self.state.layers.put(key.bytes(), &mut self.fetched, |previous| {
@@ -287,6 +297,7 @@ impl<'a, E: Engine> RevisionWriter<'a, E> {
     }
 
     fn delete_range(&mut self, range: KeyRange) -> Result<WriteResult, Fatal> {
+        self.operations.deletes += 1;
         let max = usize::try_from(self.state.tables.meta.range_keys_max())
             .expect("the limit fits into 32 bits");
         let found =

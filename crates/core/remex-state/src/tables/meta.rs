@@ -19,7 +19,7 @@ use crate::layers::rows;
 /// ```text
 /// u8 version = 1, u64 applied index, u64 its term, u64 revision, u64 time in ms, u64 hash,
 /// u64 first request, u64 next request, membership (see `remex_model::Membership`),
-/// history (see `history`)
+/// history (see `history`), and only after the first huge value: u8 1
 /// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Meta {
@@ -36,6 +36,9 @@ pub(crate) struct Meta {
     /// The membership after the last applied entry.
     pub(crate) membership: Arc<Membership>,
     pub(crate) history: History,
+    /// Whether the store has ever had a [huge value](remex_model::ClusterVersion::HUGE_VALUES). The limits do not show that,
+    /// because they can fall, and differ between nodes.
+    pub(crate) has_huge_values: bool,
 }
 
 impl Meta {
@@ -114,6 +117,10 @@ impl Meta {
         encoder.u64(self.requests.1);
         self.membership.encode(&mut encoder);
         self.history.encode(&mut encoder);
+        // Releases before 0.5 refuse a longer row.
+        if self.has_huge_values {
+            encoder.bool(true);
+        }
     }
 
     pub(crate) fn decode(row: Bytes) -> Result<Self, Fatal> {
@@ -127,6 +134,7 @@ impl Meta {
                 requests: (decoder.u64("first request")?, decoder.u64("next request")?),
                 membership: Arc::new(Membership::decode(decoder)?),
                 history: History::decode(decoder)?,
+                has_huge_values: decoder.remaining() > 0 && decoder.bool("has huge values")?,
             })
         })
     }

@@ -35,7 +35,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use bytes::Bytes;
 use remex_engine::Engine;
 use remex_model::quota::Quotas;
-use remex_model::{ClusterVersion, Revision};
+use remex_model::{ClusterVersion, Limits, Revision};
 
 use self::audit::AuditIndex;
 use self::backups::StoredBackups;
@@ -145,6 +145,8 @@ impl Tables {
                 self.meta.digest.delete(key, self.meta.revision, old.map_or(0, |it| it.version))
             }
         }
+        self.meta.has_huge_values |=
+            new.is_some_and(|it| it.value.bytes.len() > Limits::VALUE_BYTES_CEILING);
         self.usage.replace(key, old, new);
         self.space.replace(key, old, new);
         if old.is_some() != new.is_some() {

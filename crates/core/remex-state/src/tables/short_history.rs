@@ -1,7 +1,7 @@
 //! Finds histories that end before the age in the setting `history-age`.
 
 use bytes::Bytes;
-use remex_model::SettingId;
+use remex_model::{Limits, SettingId};
 
 use super::Tables;
 use super::history::History;
@@ -41,6 +41,8 @@ impl ShortHistory {
     pub(crate) fn find(tables: &Tables, now_ms: u64) -> Vec<Self> {
         let Tables { meta, settings, space, .. } = tables;
         let store = Bytes::new();
+        let huge_bytes = if meta.has_huge_values { Limits::HUGE_VALUE_BYTES_MAX } else { 0 };
+        let change_bytes_max = CHANGE_BYTES_MAX + huge_bytes as u64;
         let histories = [(&store, &meta.history)].into_iter().chain(settings.histories());
         let check = |(prefix, history): (&Bytes, &History)| {
             let (own, space_bytes) = match prefix.is_empty() {
@@ -65,7 +67,9 @@ impl ShortHistory {
                 SettingId::HISTORY_REVISIONS if first >= history.oldest() => {
                     HistoryLimit::Revisions(revisions)
                 }
-                SettingId::HISTORY_BYTES if has_reached(history, enforced.history_bytes_max) => {
+                SettingId::HISTORY_BYTES
+                    if has_reached(history, history_bytes_max, change_bytes_max) =>
+                {
                     match space.options.quota_bytes {
                         _ if bytes < space_bytes => HistoryLimit::Bytes(bytes),
                         Some(quota) if space_bytes < space.history_disk_bytes => {
@@ -82,7 +86,7 @@ impl ShortHistory {
     }
 }
 
-fn has_reached(history: &History, bytes_max: u64) -> bool {
+fn has_reached(history: &History, bytes_max: u64, change_bytes_max: u64) -> bool {
     let (kept, total) = history.sizes();
-    total > bytes_max && kept.saturating_add(bytes_max / 16 + CHANGE_BYTES_MAX) > bytes_max
+    total > bytes_max && kept.saturating_add(bytes_max / 16 + change_bytes_max) > bytes_max
 }

@@ -20,7 +20,7 @@ mod text;
 use std::hash::Hash;
 use std::time::{Duration, Instant};
 
-use remex_model::Value;
+use remex_model::{Limits, Value};
 use sha2::{Digest as _, Sha256};
 use similar::{Algorithm, DiffOp};
 
@@ -36,6 +36,9 @@ use crate::json::Json;
 const SEARCH_MAX: Duration = Duration::from_millis(500);
 /// Maximum number of lines or array items, from the first to the last changed one, in which equal ones are searched.
 const SEARCH_ITEMS_MAX: usize = 200_000;
+/// Maximum number of lines, items and members of a value that is compared by its parts, because each one needs memory. Only a
+/// huge value can have more.
+const PARTS_MAX: usize = Limits::VALUE_BYTES_CEILING;
 /// Maximum number of paths or lines in a difference.
 const ENTRIES_MAX: usize = 10_000;
 /// A difference ends after it has reached this size.
@@ -74,7 +77,7 @@ pub enum Detail {
     Json(Vec<PathChange>),
     /// Both values are text.
     Text(Vec<Hunk>),
-    /// At least one value is not UTF-8, or has a zero byte.
+    /// At least one value is not UTF-8, has a zero byte, or has millions of lines or items.
     Bytes {
         /// The old value. `None` if it is absent.
         old: Option<Digest>,
@@ -123,7 +126,9 @@ pub struct Digest {
 pub fn between(old: Option<&Value>, new: Option<&Value>) -> Difference {
     let bytes = [old, new].map(|value| value.map(|value| &value.bytes[..]));
     let mut budget = Budget::new();
-    let (detail, summary) = if let Some(values) = both(bytes, |it| Json::parse(it).ok()) {
+    let (detail, summary) = if bytes.into_iter().flatten().any(has_too_many_parts) {
+        compare_bytes(bytes)
+    } else if let Some(values) = both(bytes, |it| Json::parse(it).ok()) {
         json::compare(values, &mut budget)
     } else if let Some(texts) = both(bytes, as_text) {
         let (hunks, summary) = text::compare(texts, &mut budget);
@@ -155,6 +160,11 @@ pub fn between_lines(old: Option<&str>, new: Option<&str>) -> (Vec<Hunk>, bool) 
     let mut budget = Budget::new();
     let (hunks, _) = text::compare([old, new], &mut budget);
     (hunks, budget.is_truncated)
+}
+
+fn has_too_many_parts(value: &[u8]) -> bool {
+    let mut separators = value.iter().filter(|byte| matches!(byte, b'\n' | b','));
+    value.len() > PARTS_MAX && separators.nth(PARTS_MAX).is_some()
 }
 
 fn describe_storage(new: &Value) -> String {

@@ -173,3 +173,9 @@ fn invisible_differences_are_named() {
     let (text, json) = (Value::raw("1"), Value::json("2"));
     assert_eq!(between(Some(&text), Some(&json)).summary, "1 → 2; now stored as JSON");
 }
+
+#[test]
+fn huge_value_with_millions_of_lines_is_compared_by_its_hash() {
+    let lines = Value::raw(vec![b'\n'; PARTS_MAX + 1]);
+    assert!(matches!(between(Some(&Value::raw("a")), Some(&lines)).detail, Detail::Bytes { .. }));
+}

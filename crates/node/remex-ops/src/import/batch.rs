@@ -15,7 +15,7 @@ use crate::Call;
 use crate::diff::{self, KeyDifference};
 use crate::side_effects::{SideEffect, SideEffects, is_lock};
 
-/// Maximum size of the lines of a batch. The line for the largest value fits.
+/// Maximum size of the lines of a batch. Only the line of a value above [`Limits::VALUE_BYTES_CEILING`] can be longer.
 pub const BODY_BYTES_MAX: usize = Limits::REQUEST_BYTES_CEILING;
 
 /// A comparison stops after this many bytes of values that the batch replaces, which is more than a write accepts.

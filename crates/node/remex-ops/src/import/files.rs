@@ -16,7 +16,7 @@ use super::entry::{invalid, quoted};
 pub(crate) const INCOMPLETE: &str = ".remex-incomplete";
 
 /// A file can be longer than its value, for example in UTF-16.
-pub(crate) const FILE_BYTES_MAX: u64 = 2 * Limits::VALUE_BYTES_CEILING as u64 + 8;
+pub(crate) const FILE_BYTES_MAX: u64 = 2 * Limits::HUGE_VALUE_BYTES_MAX as u64 + 8;
 
 /// The limit of the usual file systems for the name of a file or a directory.
 const SEGMENT_BYTES_MAX: usize = 255;
@@ -170,7 +170,7 @@ impl Walk {
             Err(error) if matches!(error.cause(), Cause::TooLarge { .. }) => {
                 let what = format!(
                     "is larger than a value can be ({} bytes)",
-                    Limits::VALUE_BYTES_CEILING
+                    Limits::HUGE_VALUE_BYTES_MAX
                 );
                 refuse(&what, "split the file, or move it out of the directory")
             }

@@ -16,8 +16,8 @@ use serde_json::value::RawValue;
 use super::entry::{Content, Entry, invalid, located, without_position};
 use super::value::{by_content, decode};
 
-/// Maximum size of the JSON for one key.
-pub(super) const ENTRY_BYTES_MAX: u64 = 16 << 20;
+/// Maximum size of the JSON for one key. The line of an export can have three times the size of its value.
+pub(super) const ENTRY_BYTES_MAX: u64 = 32 << 20;
 
 /// What a reader has found besides the keys.
 #[derive(Debug, Default)]

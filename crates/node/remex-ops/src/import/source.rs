@@ -235,10 +235,10 @@ impl Collector {
     fn add(&mut self, entry: &Entry) -> Result<(), Error> {
         self.limits.admit_key(&entry.key)?;
         if let Content::Value { value, lease, ttl_ms } = &entry.content {
-            if value.bytes.len() > Limits::VALUE_BYTES_CEILING {
+            if value.bytes.len() > Limits::HUGE_VALUE_BYTES_MAX {
                 return Err(Limits::value_too_large(
                     value.bytes.len(),
-                    Limits::VALUE_BYTES_CEILING,
+                    Limits::HUGE_VALUE_BYTES_MAX,
                 ));
             }
             Write::grant_lease(*lease, Duration::from_millis(*ttl_ms))?;

@@ -114,6 +114,9 @@ pub struct SecurityOptions {
     /// Whether this node, as the leader, lets a removed member join again only after an operator has added it, as in etcd.
     #[doc(hidden)]
     pub refuses_removed_members: bool,
+    /// Whether the log has the phrases for which the start scripts of etcd wait.
+    #[doc(hidden)]
+    pub logs_etcd_phrases: bool,
 }
 
 impl SecurityOptions {

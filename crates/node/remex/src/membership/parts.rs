@@ -37,6 +37,7 @@ pub(crate) struct MembershipParts {
     pub(super) invitations: Arc<Invitations>,
     pub(super) replacement: ReplacementReporter,
     pub(super) refuses_removed_members: bool,
+    pub(crate) logs_etcd_phrases: bool,
     pub(crate) refused_connections: RefusedConnections,
     pub(crate) report_source: OnceLock<Weak<dyn ReportSource>>,
 }
@@ -70,6 +71,7 @@ impl MembershipParts {
             invitations,
             replacement: ReplacementReporter::new(node(), measurements),
             refuses_removed_members,
+            logs_etcd_phrases: options.logs_etcd_phrases,
             refused_connections: RefusedConnections::default(),
             report_source: OnceLock::new(),
             local,

@@ -6,7 +6,7 @@ use remex_model::{Metric, MetricKind, MetricValue, Series};
 use super::metrics::number;
 use crate::peers::cluster::{Cluster, Peer};
 use crate::requests::context::NodeContext;
-use crate::shared::measurements::DiskTimes;
+use crate::shared::measurements::{DiskTimes, Operations};
 use crate::shared::status::StatusValues;
 
 pub(super) fn collect(node: &NodeContext, status: &StatusValues) -> Vec<Metric> {
@@ -54,11 +54,22 @@ pub(super) fn collect(node: &NodeContext, status: &StatusValues) -> Vec<Metric> 
             size,
         ),
     ];
+    metrics.extend(of_operations(&measured.operations));
     metrics.extend(of_disk(&measured.disk));
     if let Some(replica) = node.requests.replica() {
         metrics.extend(of_peers(&replica.cluster));
     }
     metrics
+}
+
+fn of_operations(operations: &Operations) -> [Metric; 4] {
+    let counters = [
+        ("etcd_mvcc_put_total", "Puts that this node has applied.", &operations.puts),
+        ("etcd_mvcc_delete_total", "Deletes that this node has applied.", &operations.deletes),
+        ("etcd_mvcc_range_total", "Reads and comparisons on this node.", &operations.ranges),
+        ("etcd_mvcc_txn_total", "Groups of several such operations.", &operations.groups),
+    ];
+    counters.map(|(name, help, count)| Metric::counter(name, help, number(count.get())))
 }
 
 fn of_disk(disk: &DiskTimes) -> [Metric; 2] {

@@ -160,8 +160,9 @@ impl Generation {
         let has_unconfirmed_entries = parts.core.commit() < parts.core.last_index();
         let snapshots = (Arc::clone(&snapshot_server), Arc::clone(&fetcher));
         let outputs = output_handler(node_context, &cluster, &inbox, parts.log, jobs, snapshots);
+        let commit = parts.core.commit();
         let mut driver = Driver {
-            outputs: OutputHandler { recoverable: parts.core.commit(), ..outputs },
+            outputs: OutputHandler { recoverable: commit, replayed: commit, ..outputs },
             replica: Replica::new(parts.core, engine, state, settings, Duration::ZERO),
             started,
             inbox: Arc::clone(&inbox),
@@ -271,6 +272,7 @@ fn output_handler(
         log: LogRunner::new(log, Arc::clone(inbox), Arc::clone(measurements), Arc::clone(status)),
         applied_file: AppliedFile::new(Arc::clone(directory), cluster.id),
         recoverable: Index(0),
+        replayed: Index(0),
         jobs,
         snapshot_server,
         fetcher,
@@ -293,7 +295,14 @@ fn tasks(
     let mut tasks = JoinSet::new();
     let timeouts = node_context.local.timeouts;
     let join = Arc::clone(&node_context.search_list);
-    tasks.spawn(connections::run(Arc::clone(cluster), Arc::clone(inbox), timeouts, join));
+    let logs_etcd_phrases = node_context.requests.membership.logs_etcd_phrases;
+    tasks.spawn(connections::run(
+        Arc::clone(cluster),
+        Arc::clone(inbox),
+        timeouts,
+        join,
+        logs_etcd_phrases,
+    ));
     let snapshot_dir = node_context.snapshot_dir.clone();
     let directory = Arc::clone(&node_context.directory);
     tasks.spawn(fetcher.run(Arc::clone(cluster), directory, snapshot_dir, Arc::clone(inbox)));

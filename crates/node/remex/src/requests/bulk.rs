@@ -35,6 +35,9 @@ const FLUSH_WAIT_MAX: Duration = Duration::from_secs(2);
 /// Time between two checks whether the flush has ended.
 const FLUSH_POLL: Duration = Duration::from_millis(10);
 
+/// Maximum number of keys whose sizes a request looks up. A command with more keys is measured on another thread.
+const LOOKUPS_MAX: usize = 16;
+
 /// The keys that a command names, in all branches.
 #[derive(Debug, Default)]
 struct Shape {
@@ -52,7 +55,7 @@ struct Shape {
 impl Shape {
     fn of(op: &Op, large_values: &LargeValues) -> Self {
         let mut shape = Self::default();
-        for Touch { action, keys, .. } in op.footprint() {
+        for touch @ Touch { action, keys, .. } in op.footprint() {
             let Some(start) = keys.start() else { continue };
             shape.keys += 1;
             match action {
@@ -62,8 +65,7 @@ impl Shape {
                     shape.json_comparisons += 1
                 }
                 Action::Guard(_) => shape.has_range = true,
-                // The values of a result have their own limit.
-                Action::Read(list) if !list.keys_only && list.count_max == 0 => continue,
+                _ if !is_counted(&touch) => continue,
                 _ => {}
             }
             shape.has_range |= matches!(keys, Keys::Range(range) if range.as_key().is_none());
@@ -79,9 +81,14 @@ impl Shape {
     }
 }
 
+/// Returns whether the stored values count as work. The values of a result have their own limit.
+fn is_counted(touch: &Touch<'_>) -> bool {
+    !matches!(touch.action, Action::Read(list) if !list.keys_only && list.count_max == 0)
+}
+
 /// Returns whether the work of a command must be measured. Measuring reads each key once more, so a put or a transaction of
 /// a few keys is measured only if a key is known to have a large value.
-pub(crate) fn may_be_bulk(op: &Op, limits: &Limits, large_values: &LargeValues) -> bool {
+fn may_be_bulk(op: &Op, limits: &Limits, large_values: &LargeValues) -> bool {
     // A range delete measures its own steps, and the node has just read the one key of an update.
     if matches!(op.as_writes(), [Write::DeleteRange { .. }]) || matches!(op, Op::Update { .. }) {
         return false;
@@ -89,16 +96,39 @@ pub(crate) fn may_be_bulk(op: &Op, limits: &Limits, large_values: &LargeValues) 
     let shape = Shape::of(op, large_values);
     let other_bytes_max = match large_values.is_complete() {
         true => limits.value_bytes_max.min(SMALL_BYTES_MAX),
-        false => limits.value_bytes_max,
+        // Huge values are never among the others, because the node has seen them or looked them up.
+        false => limits.value_bytes_max.min(Limits::VALUE_BYTES_CEILING),
     };
     let json_bytes_max = shape.json_comparisons * other_bytes_max.max(shape.large_bytes);
     shape.has_range
+        || (large_values.has_unseen_huge() && shape.keys > LOOKUPS_MAX)
         || JSON_FACTOR * json_bytes_max > PACED_BYTES_MIN
         || shape.keys * other_bytes_max + shape.large_bytes > ATOMIC_BYTES_MAX
         || shape.deletes * other_bytes_max + shape.paced(shape.large_bytes) > PACED_BYTES_MIN
 }
 
 impl RequestHandler {
+    /// Returns whether the work of a command must be measured: see [`may_be_bulk`].
+    pub(super) fn must_measure(&self, op: &Op) -> bool {
+        let large_values = &self.limits.large_values;
+        // Many short puts in one entry could otherwise replace gigabytes after a restart.
+        if large_values.has_unseen_huge() && self.look_up_sizes(op).is_none() {
+            return true;
+        }
+        may_be_bulk(op, &self.limits.get(), large_values)
+    }
+
+    /// Records the sizes of the first values that a command changes or compares. Returns `None` if they cannot be read.
+    fn look_up_sizes(&self, op: &Op) -> Option<()> {
+        let replica = self.ready_replica()?;
+        let keys = op.footprint().filter(is_counted).filter_map(|touch| touch.keys.start());
+        for key in keys.take(LOOKUPS_MAX) {
+            let bytes = work::value_bytes(&read(&replica.state), key).ok()?;
+            self.limits.large_values.add(key, bytes);
+        }
+        Some(())
+    }
+
     /// Refuses an atomic command with too much work, and otherwise waits for its turn. Keep the permit until the
     /// command has a result.
     pub(crate) async fn admit_bulk(
@@ -265,5 +295,14 @@ mod tests {
         known.add(b"k", 1 << 20);
         assert!(is_measured(&known, &put("k", 1), 1));
         assert!(!is_measured(&known, &put("k", 1 << 20), 1));
+    }
+
+    #[test]
+    fn huge_values_count_with_their_whole_size() {
+        let known = LargeValues::new();
+        known.set_complete(true);
+        known.add(b"k", 10 << 20);
+        assert!(is_measured(&known, &put("k", 4 << 20), 1));
+        assert!(!is_measured(&known, &put("k", 10 << 20), 1));
     }
 }

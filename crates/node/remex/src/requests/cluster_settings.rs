@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use remex_command::Op;
-use remex_model::{ClusterVersion, Context, Setting, SettingId, Write};
+use remex_model::{ClusterVersion, Context, Limits, Setting, SettingId, Write};
 
 use crate::Config;
 use crate::requests::context::NodeContext;
@@ -33,16 +33,28 @@ pub(crate) async fn store_first_values(node_context: Arc<NodeContext>) {
         let stored = Arc::clone(read(&replica.state).settings());
         let missing = first_values(&node_context.config)
             .filter(|(setting, _)| stored.get(*setting).is_none());
-        let set = |(setting, value)| Write::SetFirst { setting, value };
-        let writes: Vec<Write> = missing.map(set).collect();
-        if writes.is_empty() {
+        let missing: Vec<_> = missing.collect();
+        if missing.is_empty() {
             warn_about_ignored_options(&node_context);
             return;
         }
         let leads = replica.cluster.leader() == Some(replica.cluster.local_member.id);
         let is_supported = replica.cluster.membership().version() >= ClusterVersion::LEASES;
         if leads && (is_new || is_supported) {
-            let proposal = Op::writes(writes).into();
+            // Otherwise the cluster stores ordinary limits, and each node with a higher option uses that.
+            let may_be_huge = is_new
+                && missing
+                    .iter()
+                    .any(|(setting, value)| *value > Limits::ordinary_max(setting.id()))
+                && requests.require_version(&context, ClusterVersion::HUGE_VALUES).await.is_ok();
+            let set = |(setting, value): (Setting, u64)| match may_be_huge {
+                true => Write::SetFirst { setting, value },
+                false => Write::SetFirst {
+                    setting,
+                    value: value.min(Limits::ordinary_max(setting.id())),
+                },
+            };
+            let proposal = Op::writes(missing.into_iter().map(set).collect()).into();
             if let Err(error) = requests.commit(&context, proposal).await {
                 tracing::debug!(
                     target: LOG_TARGET,
@@ -73,8 +85,11 @@ fn first_values(config: &Config) -> impl Iterator<Item = (Setting, u64)> + use<>
 fn warn_about_ignored_options(node_context: &NodeContext) {
     let Some(replica) = node_context.requests.ready_replica() else { return };
     let settings = Arc::clone(read(&replica.state).settings());
+    let limits = node_context.requests.limits.get();
     for (setting, value) in first_values(&node_context.config) {
-        if ![setting.id().default_value(), setting.id().earlier_default()].contains(&value)
+        let is_in_force = limits.as_settings().any(|limit| limit == (setting.id(), value));
+        if !is_in_force
+            && ![setting.id().default_value(), setting.id().earlier_default()].contains(&value)
             && settings.get(setting).is_some_and(|stored| stored != value)
         {
             let (name, stored) = (setting.name(), settings.get(setting).unwrap_or_default());

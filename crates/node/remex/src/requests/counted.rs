@@ -16,6 +16,14 @@ impl NodeContext {
         }
     }
 
+    /// Like [`Self::count_read`], for a read that etcd would count as a range.
+    pub(super) fn count_range(&self, context: &Context<'_>, key: &[u8]) -> Request<'_> {
+        if !context.is_follow_up {
+            self.measurements.operations.ranges.add();
+        }
+        self.count_read(context, key)
+    }
+
     pub(super) fn count_op(&self, context: &Context<'_>, op: &Op) -> Request<'_> {
         let first =
             op.footprint().find(|it| it.changes_keys() || matches!(it.action, Action::Read(_)));

@@ -66,7 +66,7 @@ pub(crate) struct RequestHandler {
     started: Notify,
     pub(crate) membership: Arc<MembershipParts>,
     waits: bool,
-    measurements: Arc<Measurements>,
+    pub(super) measurements: Arc<Measurements>,
     pub(crate) large_deletes: Semaphore,
     pub(crate) scans: Arc<Semaphore>,
     pub(crate) pacer: Pacer,
@@ -119,6 +119,7 @@ impl RequestHandler {
     pub(crate) fn adopt_state(&self, state: &State<LsmEngine>) {
         self.limits.apply(state.settings());
         self.limits.large_values.set_complete(state.revision() == Revision(1));
+        self.limits.large_values.set_unseen_huge(state.has_huge_values());
         // While a repair fetches the state, the previous rules stay in force.
         if !state.membership().is_empty() {
             self.rules.replace(state.rules());

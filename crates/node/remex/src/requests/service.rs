@@ -68,7 +68,7 @@ impl NodeContext {
 impl Service for NodeContext {
     fn get<'a>(&'a self, context: &'a Context<'a>, get: Get) -> ResultFuture<'a, GetResponse> {
         let requests = &self.requests;
-        self.count_read(context, get.key.as_bytes()).run(async move {
+        self.count_range(context, get.key.as_bytes()).run(async move {
             requests.check_open()?;
             let need = Need::Key(Verb::Read, get.key.as_bytes());
             requests.admit(context, need).await?;
@@ -85,7 +85,7 @@ impl Service for NodeContext {
 
     fn list<'a>(&'a self, context: &'a Context<'a>, list: List) -> ResultFuture<'a, ListResponse> {
         let requests = &self.requests;
-        self.count_read(context, &list.range.start).run(async move {
+        self.count_range(context, &list.range.start).run(async move {
             requests.check_open()?;
             let need = Need::Range(Verb::Read, &list.range);
             requests.admit(context, need).await?;
@@ -109,7 +109,7 @@ impl Service for NodeContext {
         context: &'a Context<'a>,
         scan: Scan,
     ) -> ResultFuture<'a, Box<dyn Scanner>> {
-        self.count_read(context, &scan.range.start).run(self.requests.open_scan(context, scan))
+        self.count_range(context, &scan.range.start).run(self.requests.open_scan(context, scan))
     }
 
     fn history<'a>(

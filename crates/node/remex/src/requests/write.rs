@@ -1,14 +1,14 @@
 //! The path of every write of a client: after its admission, it becomes one proposal, several steps, or a read.
 
 use bytes::Bytes;
-use remex_command::{Action, Declined, Op, Proposal, Receipt, Touch};
+use remex_command::{Action, Applied, Declined, Op, Proposal, Receipt, Touch};
 use remex_model::auth::{Identity, Need, Rules};
 use remex_model::{
     Context, Error, ErrorCode, Failure, Key, KeyRange, Limits, Origin, Revision, SESSION_ID_MIN,
     SettingChange, SettingId, Transaction, Write,
 };
+use remex_state::OperationCounts;
 
-use crate::requests::bulk::may_be_bulk;
 use crate::requests::cluster_settings::default_value;
 use crate::requests::handler::RequestHandler;
 use crate::requests::tables::Addition;
@@ -32,7 +32,7 @@ impl RequestHandler {
         if let Some(pause) = self.limits.contested_keys.find_pause(op) {
             Box::pin(pause.wait(context.deadline)).await;
         }
-        let _permit = match may_be_bulk(op, &self.limits.get(), &self.limits.large_values) {
+        let _permit = match self.must_measure(op) {
             true => Box::pin(self.admit_bulk(context, &identity, &proposal)).await?,
             false => None,
         };
@@ -67,7 +67,7 @@ impl RequestHandler {
             Proposal { origin: Some(Box::new(Origin::of(context))), request_key: None, op };
         let (identity, _addition) = self.admit_write(context, &proposal).await?;
         let replica = self.wait_readable(context, None).await?;
-        if may_be_bulk(&proposal.op, &self.limits.get(), &self.limits.large_values) {
+        if self.must_measure(&proposal.op) {
             self.check_work(context, &identity, &proposal).await?;
         }
         let forecast = replica.read_in_thread(move |replica| {
@@ -128,6 +128,10 @@ impl RequestHandler {
     ) -> Result<Receipt, Error> {
         let replica = self.wait_readable(context, None).await?;
         let receipt = replica.read_transaction(transaction.clone()).await;
+        if let Ok(Receipt { applied: Applied::Transaction(result), .. }) = &receipt {
+            let counts = OperationCounts::of_read(transaction.comparisons.len(), result);
+            self.measurements.operations.add(counts);
+        }
         // The rules must be at least as new as the data that was read.
         self.authorize_op(read(&replica.state).rules(), context, op).and(receipt)
     }

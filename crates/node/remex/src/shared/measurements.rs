@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use remex_ops::Durations;
 use remex_replica::{Damage, Damaged};
+use remex_state::OperationCounts;
 
 use crate::shared::traffic::Traffic;
 
@@ -56,6 +57,24 @@ impl Count {
     }
 }
 
+/// The sum of all [`OperationCounts`].
+#[derive(Debug, Default)]
+pub(crate) struct Operations {
+    pub(crate) puts: Count,
+    pub(crate) deletes: Count,
+    pub(crate) ranges: Count,
+    pub(crate) groups: Count,
+}
+
+impl Operations {
+    pub(crate) fn add(&self, counts: OperationCounts) {
+        self.puts.0.fetch_add(counts.puts, Ordering::Relaxed);
+        self.deletes.0.fetch_add(counts.deletes, Ordering::Relaxed);
+        self.ranges.0.fetch_add(counts.ranges, Ordering::Relaxed);
+        self.groups.0.fetch_add(counts.groups, Ordering::Relaxed);
+    }
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Measurements {
     /// Time to write and sync log entries.
@@ -64,6 +83,7 @@ pub(crate) struct Measurements {
     pub(crate) commit: Durations,
     pub(crate) disk: DiskTimes,
     pub(crate) traffic: Traffic,
+    pub(crate) operations: Operations,
     pub(crate) leader_changes: Count,
     /// Writes that failed or whose result is unknown.
     pub(crate) proposals_failed: Count,

@@ -48,7 +48,10 @@ impl Breaks {
         }
         let value_bytes = |place: Option<&Place>| place.map_or(0, |place| place.value_bytes);
         self.bytes += CHANGE_BYTES + key.len() + value_bytes(old) + value_bytes(new);
-        let is_too_large = self.bytes > REVISION_BYTES_MAX || is_too_long(key);
+        // No API of Remex expects a longer value, so the history begins after its replacement.
+        let is_too_large = self.bytes > REVISION_BYTES_MAX
+            || is_too_long(key)
+            || value_bytes(old) > Limits::HUGE_VALUE_BYTES_MAX;
         if is_too_large || !is_successor(revision, old, new) {
             self.last = revision;
         }

@@ -168,6 +168,8 @@ fn history_begins_with_the_last_revision_that_cannot_be_repeated() {
         3,
         "too large"
     );
+    let replaced = |bytes| oldest(&[("a", 2, 1, bytes), ("a", 3, 2, 1), ("b", 4, 1, 1)]);
+    assert_eq!([10 << 20, (10 << 20) + 1].map(replaced), [1, 3], "no cluster has such a value");
 }
 
 #[test]

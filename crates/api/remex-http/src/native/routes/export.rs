@@ -130,8 +130,10 @@ pub(crate) async fn import(
     let bytes_max = super::body::bytes_max(&call, &parts);
     let too_large = |length| {
         let detail = format!("the request body has {length} bytes, the limit is {bytes_max}");
-        Error::new(ErrorCode::RequestTooLarge, detail)
-            .hint("use `remex import`, which splits the input into several writes")
+        Error::new(ErrorCode::RequestTooLarge, detail).hint(
+            "send fewer lines at a time, as `remex import` does; \
+                 for a single large value, raise the cluster setting max-value-bytes",
+        )
     };
     let lines = remex_server::read(body, bytes_max, call.deadline(), too_large).await?;
     let (entries, warnings) = import::read_batch(&call, lines, options).await?;

@@ -174,8 +174,8 @@ pub(crate) async fn compare(Extension(call): Extension<Call>, request: Request) 
         return Err(Error::new(ErrorCode::BadRequest, detail).hint(COMPARE_HINT).into());
     }
     let mut value = value::of_put(None, body.text.as_deref(), body.base64.as_deref(), None)?;
-    if value.bytes.len() > Limits::VALUE_BYTES_CEILING {
-        return Err(Limits::value_too_large(value.bytes.len(), Limits::VALUE_BYTES_CEILING).into());
+    if value.bytes.len() > Limits::HUGE_VALUE_BYTES_MAX {
+        return Err(Limits::value_too_large(value.bytes.len(), Limits::HUGE_VALUE_BYTES_MAX).into());
     }
     let key = body.key.into_key()?;
     let from = body.from.map(|from| from.into_moment("from")).transpose()?;

@@ -18,7 +18,7 @@ use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 use crate::terminal::shell;
 
-const BYTES_MAX: u64 = Limits::VALUE_BYTES_CEILING as u64;
+const BYTES_MAX: u64 = Limits::HUGE_VALUE_BYTES_MAX as u64;
 
 /// Change a part of a JSON value
 #[derive(Debug, Args)]
@@ -90,7 +90,7 @@ impl Patch {
         };
         // This fails only if another client has changed the value since the check.
         let new = patch
-            .preview(&old, Limits::VALUE_BYTES_CEILING)
+            .preview(&old, Limits::HUGE_VALUE_BYTES_MAX)
             .map_err(|it| Failure::new(Exit::ConditionFailed, it.error.detail))?;
         let (old, new) = (Value::json(old), Value::json(new));
         let difference = diff::between(Some(&old), Some(&new));

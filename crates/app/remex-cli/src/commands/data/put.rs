@@ -135,7 +135,7 @@ async fn read_value(text: &str, allow_empty: bool) -> Result<Vec<u8>, Failure> {
 }
 
 fn read(source: impl Read, name: &str) -> Result<Vec<u8>, Failure> {
-    text::take_bytes(source, Limits::VALUE_BYTES_CEILING as u64).map_err(|cause| {
+    text::take_bytes(source, Limits::HUGE_VALUE_BYTES_MAX as u64).map_err(|cause| {
         let is_too_large = matches!(cause, Cause::TooLarge { .. });
         let failure = Failure { exit: Exit::Failure, ..cause.of(name).into() };
         match is_too_large {

@@ -185,3 +185,8 @@ pub(super) async fn log_ready(admin: Arc<dyn Admin>, url: String) {
     }
     tracing::info!(%url, "ready to serve client requests");
 }
+
+/// Logs the text from which Bitnami's image concludes that it must add this member again.
+pub(super) fn log_removal() {
+    tracing::warn!("the member has been permanently removed from the cluster");
+}

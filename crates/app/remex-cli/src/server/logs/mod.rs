@@ -1,5 +1,6 @@
 //! The log of a server, and changes of its level while the server runs.
 
+mod etcd_json;
 mod filter;
 mod queue;
 
@@ -15,6 +16,7 @@ use tracing_subscriber::reload::{self, Handle};
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{Layer, Registry, fmt, registry};
 
+use self::etcd_json::EtcdJson;
 pub(crate) use self::filter::LogFilter;
 use self::queue::LogQueue;
 use crate::terminal::output;
@@ -26,6 +28,8 @@ pub(crate) enum LogFormat {
     Text,
     /// One JSON object per log line.
     Json,
+    /// Like `Json`, with the fields that log collectors expect from etcd.
+    EtcdJson,
 }
 
 /// The log of the server. Its level can change while the server runs.
@@ -66,6 +70,7 @@ where
     let lines = match format {
         LogFormat::Text => lines.fmt_fields(EscapedFields).with_ansi(ansi).boxed(),
         LogFormat::Json => lines.with_ansi(false).json().flatten_event(true).boxed(),
+        LogFormat::EtcdJson => lines.with_ansi(false).json().event_format(EtcdJson::new()).boxed(),
     };
     (lines.with_filter(targets), logs)
 }
@@ -129,6 +134,25 @@ mod tests {
         assert_eq!(lines[0]["message"], "two\nlines");
         assert_eq!((&lines[0]["count"], &lines[0]["level"]), (&3.into(), &"INFO".into()));
         assert_eq!(lines[1]["error"], "a\nb");
+    }
+
+    #[test]
+    fn json_log_for_etcd_has_the_fields_of_both() {
+        let text = logged("trace", LogFormat::EtcdJson, |_| {
+            let _inside = tracing::info_span!("span", part = "x").entered();
+            tracing::warn!(count = 3, "two\n\"lines\"");
+            tracing::trace!(count = 4);
+        });
+        let lines: Vec<serde_json::Value> =
+            text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+        let [warning, trace] = &lines[..] else { panic!("{text}") };
+        assert!(text.starts_with(r#"{"level":"warn","ts":"2"#), "{text}");
+        assert_eq!(text.matches(r#""level""#).count(), 2, "{text}");
+        assert_eq!([&warning["msg"], &warning["message"]], ["two\n\"lines\""; 2]);
+        assert_eq!(warning["ts"], warning["timestamp"]);
+        assert!(warning["ts"].as_str().unwrap().parse::<jiff::Timestamp>().is_ok(), "{text}");
+        assert!(warning["target"].is_string() && warning["count"] == 3, "{text}");
+        assert_eq!([&trace["level"], &trace["msg"]], ["debug", ""]);
     }
 
     #[test]

@@ -264,7 +264,7 @@ settings! {
         "Maximum size of a value; at most {max}",
     )
     .default_from(|| SettingId::VALUE_BYTES.default_value())
-    .details("It must not exceed `--max-request-bytes`, which also lowers its default");
+    .details("It must not exceed `--max-request-bytes`, which also lowers its default. A [higher value](limits.md#huge-values) raises the default of that option");
 
     MAX_BATCH_OPS: Count = Setting::new(
         Group::Limits, SettingId::BATCH_WRITES.name(), Count(SettingId::BATCH_WRITES.range()),

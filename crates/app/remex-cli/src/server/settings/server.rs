@@ -115,6 +115,10 @@ impl Server {
             first.address = self.node.peer_listen;
         }
         self.security.options.refuses_removed_members = true;
+        self.security.options.logs_etcd_phrases = true;
+        if self.log_format == LogFormat::Json {
+            self.log_format = LogFormat::EtcdJson;
+        }
         self.etcd = Some(etcd);
     }
 }
@@ -210,12 +214,20 @@ fn limits(layers: &Layers, data_dir: &Path) -> Result<Limits, Failure> {
         true => usize::try_from(id.earlier_default()).unwrap_or(value),
         false => value,
     };
+    let value_bytes_max = kept(SettingId::VALUE_BYTES, layers.value(&setting::MAX_VALUE_BYTES)?);
+    let mut request_bytes_max = layers.value(&setting::MAX_REQUEST_BYTES)?;
+    if value_bytes_max > Limits::VALUE_BYTES_CEILING
+        && !layers.is_given(SettingId::REQUEST_BYTES.name())
+    {
+        // A request keeps the space for keys that it has by default.
+        request_bytes_max += value_bytes_max - Limits::VALUE_BYTES_CEILING;
+    }
     Ok(Limits {
         key_chars_max: kept(SettingId::KEY_CHARS, layers.value(&setting::MAX_KEY_CHARS)?),
-        value_bytes_max: kept(SettingId::VALUE_BYTES, layers.value(&setting::MAX_VALUE_BYTES)?),
+        value_bytes_max,
         batch_writes_max: layers.value(&setting::MAX_BATCH_OPS)?,
         transaction_operations_max: layers.value(&setting::MAX_TXN_OPS)?,
-        request_bytes_max: layers.value(&setting::MAX_REQUEST_BYTES)?,
+        request_bytes_max,
         list_keys_max: layers.value(&setting::MAX_LIST_KEYS)?,
         ..Limits::default()
     })
@@ -308,7 +320,7 @@ mod tests {
     fn message_for_a_value_far_out_of_range_names_the_enforced_bound() {
         for (name, text, want) in [
             ("max-batch-ops", "2000000", "from 1 to 65536"),
-            ("max-request-bytes", "2GiB", "at most 8388608 bytes"),
+            ("max-request-bytes", "2GiB", "at most 12582912 bytes"),
             ("election-timeout", "2d", "at most 600000 ms"),
             ("election-timeout", "0", "at least 3ms"),
             ("peer-timeout", "2d", "at most 600000 ms"),
@@ -386,7 +398,7 @@ mod tests {
             (&[("listen", "https://127.0.0.1:80")], "--tls"),
             (&[("peer-advertise", "a")], "HOST:PORT"),
             (&[("join", "a:1"), ("peer-listen", "0.0.0.0:7481")], "cannot connect"),
-            (&[("max-value-bytes", "2MiB")], "the size must be at most"),
+            (&[("max-value-bytes", "11MiB")], "the size must be at most"),
             (&[("max-key-chars", "4097")], "from 1 to 4096"),
             (&[("heartbeat", "500ms")], "three heartbeats"),
             (&[("log-format", "xml")], "text or json"),

@@ -191,3 +191,25 @@ fn responses_to_an_earlier_run_are_ignored() {
     assert!(!forwards(&mut node.core, Event::Message { from, message: refused }));
     assert!(forwards(&mut node.core, Event::Tick), "the refused proposal is forwarded again");
 }
+
+#[test]
+fn follower_with_a_slow_disk_gets_few_large_entries_at_a_time() {
+    let mut cluster = Cluster::new(3);
+    let leader = cluster.leader();
+    let follower = cluster.follower(leader);
+    cluster.slow = vec![NodeId(follower)];
+    let value = Value::raw(vec![0; 10 << 20]);
+    let command = Proposal::from(Op::put("k".into(), value)).to_bytes();
+    for sequence in 1..=4 {
+        let command = command.clone();
+        cluster.handle(leader, Event::Propose { sequence, command, ttl_ticks: 100 });
+    }
+    assert_eq!(cluster.commands(leader).len(), 4);
+    let waiting = cluster.node(follower).unsynced.iter().map(|(.., entries)| entries.len());
+    assert_eq!(waiting.sum::<usize>(), 2);
+    while !cluster.node(follower).unsynced.is_empty() {
+        cluster.sync(follower);
+    }
+    cluster.tick(2);
+    assert_eq!(cluster.commands(follower).len(), 4);
+}

@@ -114,6 +114,7 @@ impl Port {
             Arc::clone(&self.inbox),
             timeouts(),
             Arc::default(),
+            false,
         ));
         self.cluster = Some(cluster);
     }

@@ -115,6 +115,7 @@ pub(crate) async fn run(
     inbox: Arc<DriverInbox>,
     timeouts: PeerTimeouts,
     join: Arc<SearchList>,
+    logs_etcd_phrases: bool,
 ) {
     let mut pause = timeouts.pause_min;
     let mut failure_log = FailureLog::default();
@@ -127,13 +128,8 @@ pub(crate) async fn run(
         );
         match connected {
             Ok(mut connected) => {
-                match std::mem::take(&mut failure_log).unreachable {
-                    true => tracing::info!(
-                        target: LOG_TARGET,
-                        peer = %name, "peer is reachable again"
-                    ),
-                    false => tracing::info!(target: LOG_TARGET, peer = %name, "connected to peer"),
-                }
+                let was_unreachable = std::mem::take(&mut failure_log).unreachable;
+                log_connection(&name, was_unreachable, logs_etcd_phrases);
                 let begun = Instant::now();
                 cluster.vitals_due.notify_one();
                 let distrusted = Verified::distrusted(connected.certificate.take());
@@ -198,6 +194,20 @@ async fn search_or_pause(
         peer = %cluster.name(peer.id), %address, "member has a new address"
     );
     peer.set_peer_address(address);
+}
+
+fn log_connection(name: &str, was_unreachable: bool, logs_etcd_phrases: bool) {
+    match was_unreachable {
+        true => tracing::info!(target: LOG_TARGET, peer = %name, "peer is reachable again"),
+        false => tracing::info!(target: LOG_TARGET, peer = %name, "connected to peer"),
+    }
+    if logs_etcd_phrases {
+        // The peer has accepted this node, so Bitnami's image may conclude that it is still a member.
+        tracing::info!(
+            target: LOG_TARGET,
+            peer = %name, "established TCP streaming connection with remote peer"
+        );
+    }
 }
 
 /// Logs a failed attempt.

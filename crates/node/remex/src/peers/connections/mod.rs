@@ -23,6 +23,7 @@ use crate::shared::driver_inbox::DriverInbox;
 struct ConnectionTasks {
     tasks: JoinSet<()>,
     running: BTreeMap<NodeId, (Arc<Peer>, AbortHandle)>,
+    logs_etcd_phrases: bool,
 }
 
 impl ConnectionTasks {
@@ -52,6 +53,7 @@ impl ConnectionTasks {
                     inbox,
                     timeouts,
                     join,
+                    self.logs_etcd_phrases,
                 ));
                 (Arc::clone(peer), task)
             });
@@ -67,8 +69,9 @@ pub(crate) async fn run(
     inbox: Arc<DriverInbox>,
     timeouts: PeerTimeouts,
     join: Arc<SearchList>,
+    logs_etcd_phrases: bool,
 ) {
-    let mut connections = ConnectionTasks::default();
+    let mut connections = ConnectionTasks { logs_etcd_phrases, ..ConnectionTasks::default() };
     let mut interval = tokio::time::interval(VITALS_INTERVAL);
     interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {

@@ -52,6 +52,8 @@ pub(crate) struct OutputHandler {
     pub(crate) applied_file: AppliedFile,
     /// The last entry that a recovery would apply without the help of other nodes.
     pub(crate) recoverable: Index,
+    /// The last entry that the replica has applied before its start. The metrics do not count it again.
+    pub(crate) replayed: Index,
     pub(crate) jobs: Sender<StorageJob<NodeStorage>>,
     pub(crate) snapshot_server: Arc<SnapshotServer>,
     pub(crate) fetcher: Arc<SnapshotFetcher>,
@@ -111,8 +113,12 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
     }
 
     fn applied(&mut self, applied: &AppliedEntry) {
+        let is_new = applied.entry.index > self.replayed;
         match &applied.effect {
             EntryEffect::Commands(applied) => {
+                if is_new {
+                    self.measurements.operations.add(applied.operations);
+                }
                 let before = self.status.revision();
                 self.status.set_revision(applied.revision);
                 if let Some(settings) = &applied.settings {

@@ -18,7 +18,7 @@ use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 
 /// Maximum size of a transaction.
-const BYTES_MAX: u64 = Limits::REQUEST_BYTES_CEILING as u64;
+const BYTES_MAX: u64 = Limits::HUGE_REQUEST_BYTES_MAX as u64;
 
 /// Write and read several keys at once, depending on conditions
 #[derive(Debug, Args)]

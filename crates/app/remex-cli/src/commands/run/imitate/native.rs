@@ -67,7 +67,7 @@ pub(super) fn check_ports(plan: &Plan, options: &ServeOptions) -> Result<(), Fai
     Ok(())
 }
 
-/// Sets the limits on keys and values to those of TailFeather, or else to the maximum of Remex, unless the user sets them.
+/// Sets the limits on keys and values to those of TailFeather, or else to the defaults of Remex, unless the user sets them.
 pub(super) fn set_limits(plan: &mut Plan, has_limits: bool, config: Option<&Path>) {
     // Invalid settings are ignored here, because the server reports them when it starts.
     let layers = Layers::read(Flags(plan.settings.clone()), config);

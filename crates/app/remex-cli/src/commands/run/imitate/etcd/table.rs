@@ -56,7 +56,7 @@ const ROWS: &[Row] = &[
     row(Differs, Uint, "max-learners experimental-max-learners", "Maximum number of learners. The default is 1. Only the member that receives `etcdctl member add` checks it, and a restart does not."),
     row(Differs, Uint, "heartbeat-interval election-timeout", "In milliseconds. The defaults are 100 and 750."),
     row(Differs, Int, "quota-backend-bytes", "Size of the current keys and values at which the alarm `NOSPACE` is raised. 0 means 2 GiB. Without the option, there is no quota."),
-    row(Differs, Uint, "max-request-bytes", "Limit of a new cluster, up to the maximum of Remex. Values have their own limit. `remex settings` changes it later."),
+    row(Differs, Uint, "max-request-bytes", "Allows values up to 10 MiB, and requests up to 12 MiB. A new cluster stores it, and `remex settings` changes it later. In a cluster with the default limit, a higher option applies to its member."),
     row(Differs, Uint, "max-txn-ops", "Limit of a new cluster, up to the maximum of Remex. `remex settings` changes it later."),
     row(Differs, Text, "auto-compaction-mode auto-compaction-retention", "The member drops its history after this time, or beyond this number of revisions. Give all members the same values. Without them, the history is limited in age and size."),
     row(Differs, Text, "watch-progress-notify-interval experimental-watch-progress-notify-interval", "The default is `5s`, and the minimum `100ms`."),
@@ -76,7 +76,7 @@ const ROWS: &[Row] = &[
     row(Differs, Text, "cipher-suites", "Suites that the ports accept with TLS 1.2. Remex has only those with ECDHE and AES-GCM or ChaCha20."),
     row(Differs, Text, "host-whitelist", "More host names that requests over loopback may use. `*` has no effect."),
     row(Differs, Text, "log-level", "`debug`, `info`, `warn` or `error`. The levels `dpanic`, `panic` and `fatal` mean `error`."),
-    row(Differs, Text, "log-format", "`json` or `console`, which is the default. The fields are those of Remex."),
+    row(Differs, Text, "log-format", "`json` or `console`, which is the default. JSON has `level`, `ts` and `msg` as in etcd, and the fields of Remex."),
 
     row(Ignored, Switch, "unsafe-no-fsync", "Remex always syncs its log."),
     row(Ignored, Text, "initial-cluster-token", "Each new cluster gets a random id."),

@@ -17,10 +17,19 @@ use crate::provider::provider;
 use crate::rules::Rules;
 use crate::verifier::{NodeVerifier, client_builder};
 use crate::{
-    Certificate, ClientTls, Error, Expiry, Files, Kind, Subject, failed, foreign, pem, validation,
+    Certificate, ClientTls, Error, Files, Kind, Subject, failed, foreign, pem, validation,
 };
 
 const LOG_TARGET: &str = "remex_tls::node";
+
+/// When the certificates of a node expire, in seconds since 1970.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Expiry {
+    /// Expiry of the certificate of the node.
+    pub node_s: i64,
+    /// Expiry of the CA that has signed the certificate of the node.
+    pub ca_s: i64,
+}
 
 /// The certificates in the files. A new key always comes with a new certificate.
 #[derive(PartialEq, Eq)]

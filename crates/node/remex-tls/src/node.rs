@@ -13,7 +13,7 @@ use crate::files::Chain;
 use crate::foreign::purpose::Purpose;
 use crate::foreign::revocation::{RevocationList, Serials};
 use crate::foreign::trust::ForeignTrust;
-use crate::loaded::{Chains, Loaded};
+use crate::loaded::{Chains, Expiry, Loaded};
 use crate::rules::Rules;
 use crate::{
     Authority, Certificate, ClientTls, Error, Files, ForeignRules, Kind, Stream, Subject, foreign,
@@ -22,15 +22,6 @@ use crate::{
 
 /// Interval of the check whether the certificate of an open connection has expired.
 const EXPIRY_CHECK: Duration = Duration::from_secs(60);
-
-/// When the certificates of a node expire, in seconds since 1970.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Expiry {
-    /// Expiry of the certificate of the node.
-    pub node_s: i64,
-    /// Expiry of the CA that has signed the certificate of the node.
-    pub ca_s: i64,
-}
 
 /// The certificate, the key and the trusted CAs of a node.
 pub struct NodeTls {

@@ -9,7 +9,7 @@ use remex_model::Import;
 use tokio::time::Instant;
 
 use super::link::Link;
-use super::snapshot::EtcdSnapshot;
+use super::snapshot::{EtcdSnapshot, TTL_MIN_S};
 use super::{Error, Progress};
 use crate::proto::method::{COMPACT, IMPORT, LEASE_LEASES, PREPARE_IMPORT};
 use crate::proto::{
@@ -24,9 +24,6 @@ const HOLD_S: i64 = 120;
 
 /// Interval at which the import extends all leases.
 const EXTENSION_INTERVAL: Duration = Duration::from_secs(20);
-
-/// Shortest time to live in seconds.
-pub(super) const TTL_MIN_S: i64 = 2;
 
 /// A step with several revisions, or with keys of a copy, ends at this size.
 pub(super) const STEP_BYTES: usize = 512 * 1024;

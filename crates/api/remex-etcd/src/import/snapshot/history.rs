@@ -6,10 +6,9 @@ use std::ops::ControlFlow;
 use bytes::Bytes;
 use remex_model::{ImportedChange, ImportedLease, Key, Revision};
 
-use super::{EtcdSnapshot, Place, decode_change, revision_of};
+use super::{EtcdSnapshot, Place, TTL_MIN_S, decode_change, revision_of};
 use crate::convert;
 use crate::import::bolt::{Database, Entry};
-use crate::import::target::TTL_MIN_S;
 use crate::proto::KeyValue;
 
 /// A current key without its value.

@@ -34,6 +34,9 @@ use crate::proto::{KeyValue, PrepareImportRequest};
 const BLOCK_BYTES: u64 = 512;
 const HASH_BYTES: u64 = 32;
 
+/// Shortest time to live of a lease, in seconds.
+pub(super) const TTL_MIN_S: i64 = 2;
+
 #[derive(Clone, Message)]
 pub(crate) struct StoredLease {
     #[prost(int64, tag = 1)]

@@ -20,8 +20,8 @@ from dev.acceptance.processes import WAIT_SECONDS_MAX, Failure, expect, wait_for
 from dev.acceptance.trial import Trial
 
 WRITE_PAUSE_SECONDS = 0.5
-# A kubelet that waits for its API server loses 34 s.
-SWAP_SECONDS_MAX = 30
+# etcd takes up to 15 s to stop. A kubelet that then waits for its API server loses another 34 s.
+SWAP_SECONDS_MAX = 40
 PAGE_KEY = "/registry/configmaps/shop/web"
 SHOP_PAGE = ["configmap/web", "--namespace=shop"]
 

@@ -65,9 +65,7 @@ impl Past {
             if is_shown && is_requested {
                 let mut past = PastChange::new(revision, change.key, change.record);
                 past.previous = change.previous.filter(|_| revision > oldest);
-                past.is_expired = change.is_expired;
-                // The time 0 means "unknown".
-                past.time_ms = Some(self.times[&revision]).filter(|time_ms| *time_ms > 0);
+                (past.is_expired, past.time_ms) = (change.is_expired, Some(self.times[&revision]));
                 expected.push(past);
             }
         }

@@ -125,7 +125,8 @@ impl<E: Engine> Run<'_, E> {
     fn append(&mut self) {
         // Some batches have a time that is minutes ahead.
         let ahead_ms = if self.rng.u8(..20) == 0 { 100_000 } else { 0 };
-        let wall_ms = self.log.len() as u64 * 10 + self.rng.u64(..60) + ahead_ms;
+        // The time 0 would mean "unknown".
+        let wall_ms = 1 + self.log.len() as u64 * 10 + self.rng.u64(..60) + ahead_ms;
         let (term, steady_ms) = &mut self.leader;
         if self.rng.u8(..10) == 0 {
             term.0 += 1;

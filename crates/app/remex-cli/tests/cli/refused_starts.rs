@@ -105,8 +105,8 @@ fn invalid_config_file_error_names_key() {
     let name = path.join("remex.toml").display().to_string();
     let output = serve_with_file(path, "data_dir = '/tmp/x'\n");
     assert_refused(&output, 2, &[&name, "'data_dir'", "did you mean 'data-dir'?"]);
-    let output = serve_with_file(path, "max-value-bytes = '3MiB'\n");
-    assert_refused(&output, 2, &["max-value-bytes in", &name, "'3MiB'", "must be at most"]);
+    let output = serve_with_file(path, "max-value-bytes = '30MiB'\n");
+    assert_refused(&output, 2, &["max-value-bytes in", &name, "'30MiB'", "must be at most"]);
     let output = serve_with_file(path, "listen = \n");
     assert_refused(&output, 2, &[&name, "line 1"]);
     assert_refused(&run(&["serve", "--config", "/nonexistent"]), 2, &["/nonexistent", "--config"]);

@@ -61,6 +61,10 @@ pub(super) fn write_number(out: &mut Vec<u8>, start: &str, number: u64) {
 
 /// Appends the field `time`. The formatter of `jiff` would take longer than all other fields of a short item.
 pub(super) fn write_time(out: &mut Vec<u8>, record: &Record) {
+    // The time of a write that was adopted from etcd is unknown.
+    if record.time_ms == 0 {
+        return;
+    }
     let time_ms = i64::try_from(record.time_ms).ok();
     let Some(time) = time_ms.and_then(|ms| Timestamp::from_millisecond(ms).ok()) else { return };
     let time = Offset::UTC.to_datetime(time);

@@ -18,7 +18,7 @@ pub struct Entry {
     /// The number of writes to the key since it was created. A new key has version 1.
     pub version: u64,
     /// The time of the last write to the key, in milliseconds since 1970, by the clock of the leader. The
-    /// store uses it for information only.
+    /// store uses it for information only. It is 0 for a write that was adopted from etcd.
     pub time_ms: u64,
     /// The lease of the key; 0 if it has none.
     pub lease: u64,

@@ -61,7 +61,7 @@ pub(super) fn run(given: Given, options: &ServeOptions, globals: &Globals) -> Re
         return Ok(());
     }
     let problems = counted(report.problems.len() as u64, "problem");
-    Err(Failure::new(Exit::CheckFailed, format!("the node would not start: {problems}")))
+    Err(Failure::new(Exit::CheckFailed, format!("the check has found {problems}")))
 }
 
 impl Report {

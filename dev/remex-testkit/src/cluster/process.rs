@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail, ensure};
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 
 use super::signals::with_default_signals;
 use crate::wait::{Deadline, Observation, TEST_TIMEOUT};
@@ -110,7 +110,7 @@ impl Process {
         self.child.wait().context("reaping a killed process").map(drop)
     }
 
-    /// Sends a signal.
+    /// Sends a signal. After SIGSTOP, waits until all threads have stopped.
     ///
     /// # Errors
     /// Fails if the process has exited.
@@ -122,7 +122,19 @@ impl Process {
             self.is_paused.store(signal == Signal::STOP, Ordering::Relaxed);
         }
         kill_process(Pid::from_child(&self.child), signal)
-            .with_context(|| format!("sending {signal:?}"))
+            .with_context(|| format!("sending {signal:?}"))?;
+        if signal == Signal::STOP { self.wait_stopped() } else { Ok(()) }
+    }
+
+    /// Only one thread gets the signal. On a busy machine, the others can serve whole requests before it stops them.
+    fn wait_stopped(&self) -> anyhow::Result<()> {
+        let events = WaitIdOptions::STOPPED | WaitIdOptions::EXITED;
+        // `NOWAIT` leaves the exit status for `Child`.
+        let options = events | WaitIdOptions::NOWAIT | WaitIdOptions::NOHANG;
+        let pid = Pid::from_child(&self.child);
+        let has_stopped =
+            || -> anyhow::Result<bool> { Ok(waitid(WaitId::Pid(pid), options)?.is_some()) };
+        Deadline::default().until("the stop", has_stopped)
     }
 
     pub(super) fn is_paused(&self) -> bool {

@@ -112,7 +112,8 @@ impl Follower<'_> {
         let mut next_poll = Instant::now() + POLL_INTERVAL;
         loop {
             let is_behind = self.position < poll.revision;
-            let (revision, behind) = (self.position, (poll.revision - self.position).max(0));
+            let revision = self.position;
+            let behind = (poll.revision - revision).max(0);
             (self.progress)(match self.target.revision == revision {
                 true => Progress::Following { revision, behind },
                 false => Progress::WithoutHistory { revision },

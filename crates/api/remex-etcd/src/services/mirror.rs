@@ -22,7 +22,8 @@ pub(crate) async fn update(
     if let Some(step) = request.step.as_ref().filter(|step| !step.changes.is_empty()) {
         context.check_space(step.changes.len(), Vec::new).await?;
     }
-    let (importer, number) = (request.importer, request.number);
+    let importer = request.importer;
+    let number = request.number;
     let revision = match to_change(request)? {
         Some(change) => {
             let command = ExtendedCommand::mirror(MirrorWrite { importer, number, change });

@@ -20,7 +20,7 @@ pub enum Mode {
     Ended = 0,
     /// The store refuses them.
     ReadOnly = 1,
-    /// The first one that creates a revision ends the import.
+    /// The first write that creates a revision ends the import.
     Writable = 2,
 }
 

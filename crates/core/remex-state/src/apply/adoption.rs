@@ -50,7 +50,7 @@ impl<E: Engine> State<E> {
         // The version decides how the engine stores large values.
         Arc::make_mut(&mut self.tables.meta.membership)
             .raise_version(SupportedVersions::OWN.newest);
-        // The write buffer counts the memory of keys and values with their log entry, and there is none.
+        // The write buffer normally counts keys and values with their log entry, but these changes have no entry.
         for change in &step.changes {
             let value_bytes = change.record.as_ref().map_or(0, |record| record.value.bytes.len());
             self.layers.active.bytes += change.key.as_bytes().len() + value_bytes;

@@ -114,7 +114,7 @@ impl<'a> Parsed<'a> {
         Refusal::Invalid(format!("the certificate of {} {reason}", self.x509.subject()))
     }
 
-    /// Returns the last common name, which is the one that Go uses.
+    /// Returns the last common name, as Go does.
     pub(super) fn common_name(&self) -> String {
         let name = self.x509.subject().iter_common_name().last();
         name.and_then(|name| decode_text(name.attr_value())).unwrap_or_default()

@@ -155,7 +155,8 @@ impl Mirror<'_> {
 
     /// Gives the store the keys of the revision `end`, and keeps its history.
     pub(super) async fn fill_gap(&mut self, end: i64) -> Result<(), Error> {
-        let (last, written) = (self.store.state.position, self.store.state.revision);
+        let last = self.store.state.position;
+        let written = self.store.state.revision;
         (self.store.progress)(Progress::Compacted);
         let (mut comparison, mut missed) = (Comparison::new(end), Vec::new());
         while let Some(difference) = comparison.next(self).await? {

@@ -55,7 +55,7 @@ impl Mirror<'_> {
         }
     }
 
-    /// Fails if etcd is not the one that the store has followed. After a compaction, the next copy makes this check.
+    /// Fails if the store has followed another etcd. After a compaction, the next copy makes this check.
     pub(super) async fn check_source(&mut self) -> Result<(), Error> {
         self.read_revision().await?;
         if self.is_checked || self.store.state.position == 0 {
@@ -67,7 +67,7 @@ impl Mirror<'_> {
                 result => return result.map(|()| self.is_checked = true),
             }
         }
-        // The check of a copy is weaker than the one that has failed before.
+        // An earlier comparison has failed, and a copy could miss the same difference.
         match self.store.state.has_diverged {
             true => Err(Error::Diverged(self.store.state.problem.clone())),
             false => Ok(()),
@@ -213,7 +213,11 @@ impl Mirror<'_> {
         let ids = self.store.leases.range((after, Bound::Unbounded)).take(CONCURRENT_REQUESTS);
         let ids: BTreeSet<i64> = ids.copied().collect();
         let is_last_page = ids.last() == self.store.leases.last();
-        self.checked_lease = ids.last().copied().filter(|_| !is_last_page).or(Some(0));
+        self.checked_lease = match ids.last() {
+            Some(last) if !is_last_page => Some(*last),
+            // The next round begins with the first lease again.
+            _ => Some(0),
+        };
         let ttls = self.store.wait(source::read_ttls(&mut self.source, ids)).await?;
         Ok(ttls.into_iter().filter(|(_, ttl)| *ttl <= 0).map(|(id, _)| id).collect())
     }

@@ -30,11 +30,11 @@ use crate::status::{Code, Status};
 /// Longest pause after a failure that needs an operator. Each attempt may read all keys of etcd.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 
-/// Which targets an importer accepts, apart from one that already follows etcd.
+/// Which targets an importer accepts, apart from a cluster that already follows etcd.
 // Exhaustive: only the program uses it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Start {
-    /// One that never had a key. etcd need not run yet.
+    /// A cluster that never had a key. etcd need not run yet.
     Unused,
     /// One without keys, whose revision is before that of etcd.
     Empty,
@@ -54,7 +54,7 @@ pub struct Mirror<'a> {
     is_checked: bool,
     /// Whether the last copy after a compaction has not ended.
     is_filling_gap: bool,
-    /// If etcd does not list its leases: the last one that was checked.
+    /// If etcd does not list its leases: the id of the last checked lease.
     checked_lease: Option<i64>,
     /// The revision of the last copy of this importer.
     copied_revision: i64,
@@ -213,8 +213,12 @@ impl<'a> Mirror<'a> {
         let mut target = Target::new(self.store.link);
         let imported = Box::pin(users::import(&accounts, &mut target, replace)).await?;
         self.store.link = target.link;
-        let (key, range_end) = (ALL_KEYS, ALL_KEYS);
-        let count = RangeRequest { key, range_end, count_only: true, ..RangeRequest::default() };
+        let count = RangeRequest {
+            key: ALL_KEYS,
+            range_end: ALL_KEYS,
+            count_only: true,
+            ..RangeRequest::default()
+        };
         let keys = self.store.link.call(RANGE, &count).await.map_err(Error::Target)?.count;
         self.store.read().await?;
         self.store.check_claim()?;

@@ -82,7 +82,8 @@ impl<'a> Store<'a> {
 
     pub(super) async fn end(&mut self) -> Result<(), Error> {
         self.number += 1;
-        let (importer, number) = (self.importer, self.number);
+        let importer = self.importer;
+        let number = self.number;
         let request = MirrorRequest { importer, number, end: Some(Empty {}), ..Default::default() };
         self.state = self.link.call(MIRROR, &request).await.map_err(Error::Target)?;
         Ok(())

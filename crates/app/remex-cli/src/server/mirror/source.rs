@@ -57,7 +57,8 @@ impl SourceOptions {
         };
         let members = endpoints.iter().map(|endpoint| {
             let uses_tls = has_files || endpoint.tls().is_some();
-            (endpoint.authority(), tls.clone().filter(|_| uses_tls))
+            let tls = if uses_tls { tls.clone() } else { None };
+            (endpoint.authority(), tls)
         });
         let urls: Vec<String> = endpoints.iter().map(ToString::to_string).collect();
         Ok((Link::unconnected(members.collect(), credentials), urls.join(",")))

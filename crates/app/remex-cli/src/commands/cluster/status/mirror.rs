@@ -63,7 +63,8 @@ impl MirrorStatus {
             "behind" => Some("it catches up".to_owned()),
             _ => Some(output::on_a_line(problem, TEXT_MAX)),
         };
-        let (lag, doctor) = (describe_time(self.lag_ms), globals.suggest("doctor"));
+        let lag = describe_time(self.lag_ms);
+        let doctor = globals.suggest("doctor");
         let state = match self.state.as_str() {
             "diverged" => "has stopped".to_owned(),
             _ => format!("is {lag} behind etcd"),

@@ -20,7 +20,7 @@ pub mod undo;
 mod yaml;
 
 pub use difference::{FieldChange, ObjectDifference};
-pub use names::{ObjectId, Registry, Resource, Selection, Selector};
+pub use names::{Labels, ObjectId, Part, Registry, Release, Resource, Selection, Selector};
 pub use object::{Object, State, View};
 pub use retention::EXPENDABLE_KEYS;
 pub use yaml::to_yaml;

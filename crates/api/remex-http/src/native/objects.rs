@@ -11,7 +11,7 @@ pub(crate) fn selector(query: &Query<'_>) -> Selector {
     let [kind, name, namespace] =
         ["kind", "name", "namespace"].map(|it| query.text(it).map(str::to_owned));
     let registry = query.text("etcd_prefix").map(Registry::new).unwrap_or_default();
-    Selector { registry, kind, name, namespace }
+    Selector { registry, kind, name, namespace, ..Selector::default() }
 }
 
 /// Identifies an object.

@@ -149,7 +149,7 @@ impl Search {
             self.bytes += change.as_ref().map_or(0, |it| it.difference.memory_bytes());
             self.page.changes.extend(change);
             let is_full = self.page.changes.len() >= self.limit || self.bytes >= PAGE_BYTES_MAX;
-            let has_more = filter.selection.name.is_none();
+            let has_more = filter.selection.object().is_none();
             (has_more && (is_full || Instant::now() >= self.deadline)).then_some(DiffCursor {
                 from,
                 to,

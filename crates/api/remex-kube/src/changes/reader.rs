@@ -33,12 +33,13 @@ impl Reader {
         let range = selection.range();
         let probe = List { range: range.clone(), limit: 1, keys_only: true, ..List::default() };
         let newest = call.list(probe, consistency).await?.revision;
-        let ranges = match selection.namespace {
-            Some(_) => selection.ranges(&follow_up, &[newest]).await?,
-            None => vec![range.clone()],
+        let ranges = if selection.namespace.is_none() && selection.parts.is_empty() {
+            vec![range.clone()]
+        } else {
+            selection.ranges(&follow_up, &[newest]).await?
         };
         let mut parts: Vec<_> = ranges.iter().flat_map(|it| selection.registry.split(it)).collect();
-        if !shows_all && selection.resource.is_none() {
+        if !shows_all && selection.parts.is_empty() {
             parts.retain(|(content, _)| *content != Content::Heartbeats);
         }
         let named = selection.object();
@@ -76,7 +77,7 @@ impl Reader {
             Content::Heartbeats => "earlier changes of leases and events are no longer stored",
             Content::Nodes => "earlier changes of Nodes are no longer stored",
         };
-        self.filter.selection.resource.is_none().then_some(note)
+        self.filter.selection.parts.is_empty().then_some(note)
     }
 
     pub(super) async fn read_last_change(

@@ -16,6 +16,9 @@ use super::resource::{BUILT_IN, BuiltIn, Resource, is_named};
 /// Number of definitions in one read.
 const STEP_ITEMS: usize = 100;
 
+/// The only category of kinds that a user can name.
+pub(super) const ALL: &str = "all";
+
 /// A resource, and whether its objects are in namespaces.
 #[derive(Clone, Debug)]
 pub(super) struct Scoped {
@@ -49,15 +52,21 @@ struct Names {
     singular: String,
     kind: String,
     short_names: Vec<String>,
+    categories: Vec<String>,
 }
 
 impl Definition {
-    pub(super) fn select(self, word: &str) -> Option<Scoped> {
-        let Spec { group, names, scope } = self.spec;
-        let all =
+    /// Returns the defined resource if the word is one of its names, or if it is in the category [`ALL`].
+    pub(super) fn select(&self, word: &str) -> Option<Scoped> {
+        let Spec { group, names, scope } = &self.spec;
+        let own_names =
             [&names.plural, &names.singular, &names.kind].into_iter().chain(&names.short_names);
-        is_named(word, &group, all.map(String::as_str)).then(|| Scoped {
-            resource: Resource::new(group, names.plural),
+        let is_selected = match word {
+            ALL => names.categories.iter().any(|category| category == ALL),
+            _ => is_named(word, group, own_names.map(String::as_str)),
+        };
+        is_selected.then(|| Scoped {
+            resource: Resource::new(group, &names.plural),
             is_namespaced: scope.as_deref() != Some("Cluster"),
         })
     }

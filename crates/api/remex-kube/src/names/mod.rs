@@ -5,11 +5,17 @@
 //! and a name never has a slash, so a key can be parsed without knowing the definitions.
 
 mod discovery;
+mod labels;
 mod registry;
+mod release;
 mod resource;
 mod selection;
+mod selector;
 
+pub use labels::Labels;
 pub(crate) use registry::definitions;
 pub use registry::{ObjectId, Registry};
+pub use release::Release;
 pub use resource::Resource;
-pub use selection::{Selection, Selector};
+pub use selection::{Part, Selection};
+pub use selector::Selector;

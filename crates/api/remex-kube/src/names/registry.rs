@@ -48,6 +48,12 @@ impl Registry {
         Key::new(self.path(&id.resource, id.namespace.as_deref()) + &id.name)
     }
 
+    /// Returns the key that an undo writes together with each object, so that the log can recognize its revisions.
+    /// It is no object, and it exists only while an undo runs.
+    pub fn undo_mark(&self) -> Key {
+        Key::new(format!("{}remex-undo", self.prefix))
+    }
+
     /// Returns the object that a key stands for. `None` for internal records and foreign keys.
     pub fn parse(&self, key: &Key) -> Option<ObjectId> {
         let path = str::from_utf8(key.as_bytes()).ok()?.strip_prefix(&self.prefix)?;

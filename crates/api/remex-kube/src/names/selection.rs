@@ -1,160 +1,169 @@
-//! The objects that a command is about.
+//! [`Selection`]: the objects that a command is about.
+//!
+//! An object is selected in two steps. [`Selection::contains`] needs only its key, and [`Selection::matches`] its content.
 
-use remex_model::{Consistency, Error, ErrorCode, KeyRange, Revision};
+use remex_model::{Consistency, Error, KeyRange, Revision};
 use remex_ops::Call;
-use serde::Deserialize;
+use serde_json::Value;
 
-use super::discovery::{self, Definition, Scoped};
-use super::registry::{ObjectId, Registry, is_name};
-use super::resource::{BUILT_IN, BuiltIn, Resource};
-use crate::object::Object;
+use super::discovery::{self, Scoped};
+use super::labels::Labels;
+use super::registry::{ObjectId, Registry};
+use super::release::Release;
+use super::resource::{BUILT_IN, Resource};
 
-/// Objects as a user names them. The default stands for all objects.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Selector {
-    /// Where the objects are stored.
-    pub registry: Registry,
-    /// A plural, singular or short name, with or without a group.
-    pub kind: Option<String>,
-    /// One object of the kind.
-    pub name: Option<String>,
-    /// `None` stands for all namespaces, but with a name for `default`. A kind without namespaces ignores it.
-    pub namespace: Option<String>,
-}
-
-impl Selector {
-    /// Finds the resource of the kind. A custom resource is also found if its definition was deleted.
-    ///
-    /// # Errors
-    /// [`ErrorCode::BadRequest`] if a name is invalid, or the kind is unknown or ambiguous. See also [`Call::list`].
-    pub async fn resolve(&self, call: &Call, consistency: Consistency) -> Result<Selection, Error> {
-        let mut custom = Vec::new();
-        if let Some(word) = self.kind.as_deref().filter(|word| BuiltIn::find(word).is_none()) {
-            let call = call.clone().with_follow_up(true);
-            custom = Box::pin(discovery::find(&call, &self.registry, word, consistency)).await?;
-        }
-        self.select(custom)
-    }
-
-    /// Like [`Selector::resolve`], but knows only the custom resources of these definitions.
-    ///
-    /// # Errors
-    /// See [`Selector::resolve`].
-    pub fn resolve_among(&self, definitions: &[Object]) -> Result<Selection, Error> {
-        let select =
-            |it: &Object| Definition::deserialize(it.json()).ok()?.select(self.kind.as_ref()?);
-        self.select(definitions.iter().filter_map(select).collect())
-    }
-
-    fn select(&self, custom: Vec<Scoped>) -> Result<Selection, Error> {
-        let Self { registry, kind, name, namespace } = self.clone();
-        for (what, text) in [("name", &name), ("namespace", &namespace)] {
-            if let Some(text) = text.as_ref().filter(|text| !is_name(text)) {
-                let detail = format!("the {what} '{text}' is empty or has a slash");
-                return Err(invalid(detail).hint(format!("use the {what} that kubectl shows")));
-            }
-        }
-        let Some(word) = kind else {
-            return match name {
-                Some(name) => Err(invalid(format!("the name '{name}' has no kind"))
-                    .hint("add a kind, such as deployment")),
-                None => Ok(Selection { registry, resource: None, namespace, name }),
-            };
-        };
-        let Scoped { resource, is_namespaced } = self.choose(&word, custom)?;
-        let namespace =
-            namespace.or(name.as_ref().map(|_| "default".to_owned())).filter(|_| is_namespaced);
-        Ok(Selection { registry, resource: Some(resource), namespace, name })
-    }
-
-    fn choose(&self, word: &str, mut custom: Vec<Scoped>) -> Result<Scoped, Error> {
-        let exact = custom.iter().find(|it| it.resource.to_string() == word).cloned();
-        if let Some(found) = BuiltIn::find(word).map(Scoped::from).or(exact) {
-            return Ok(found);
-        }
-        custom.sort_by(|one, other| one.resource.cmp(&other.resource));
-        custom.dedup_by(|one, other| one.resource == other.resource);
-        match custom.as_slice() {
-            [only] => Ok(only.clone()),
-            [] => Err(invalid(format!("the kind '{word}' is not built in, and not defined under {}", self.registry.prefix()))
-                .hint("use a name that `kubectl api-resources` lists, and the --etcd-prefix of the API server")),
-            [one, other, ..] => Err(invalid(format!("{} kinds have the name '{word}'", custom.len()))
-                .hint(format!("add the group, as in {} or {}", one.resource, other.resource))),
-        }
-    }
-}
-
-fn invalid(detail: String) -> Error {
-    Error::new(ErrorCode::BadRequest, detail)
-}
-
-/// A [`Selector`] whose kind is known. A field that is `None` does not restrict the objects.
+/// A [`Selector`](super::Selector) whose kinds are known. The default selects all objects.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Selection {
     /// Where the objects are stored.
     pub registry: Registry,
-    /// The kind of the objects.
-    pub resource: Option<Resource>,
-    /// Without a resource, this also selects the object of the namespace itself.
+    /// `None` stands for the whole cluster. Without parts, the object of the namespace itself is selected too.
     pub namespace: Option<String>,
-    /// Only set together with a resource.
+    /// The selected kinds and objects. Without any, all kinds are selected.
+    pub parts: Vec<Part>,
+    /// The kinds and objects that are not selected.
+    pub excepted: Vec<Part>,
+    /// The labels that an object must have.
+    pub labels: Labels,
+    /// The release to which an object must belong.
+    pub release: Option<Release>,
+}
+
+/// The objects of one kind, or one of them. A field that is `None` does not restrict them.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Part {
+    /// The kind of the objects.
+    pub resource: Resource,
+    /// Always `None` for a kind without namespaces.
+    pub namespace: Option<String>,
+    /// The name of the object.
     pub name: Option<String>,
+    /// Whether the objects of the kind are in namespaces.
+    pub is_namespaced: bool,
+    /// Whether the user has written `all` instead of this kind.
+    pub is_implied: bool,
+}
+
+impl Part {
+    /// Returns the part with only this object.
+    pub fn of_object(id: &ObjectId) -> Self {
+        Self {
+            resource: id.resource.clone(),
+            namespace: id.namespace.clone(),
+            name: Some(id.name.clone()),
+            is_namespaced: id.namespace.is_some(),
+            is_implied: false,
+        }
+    }
+
+    /// Returns the object if the part has a name.
+    pub fn object(&self) -> Option<ObjectId> {
+        let name = self.name.clone()?;
+        Some(ObjectId { resource: self.resource.clone(), namespace: self.namespace.clone(), name })
+    }
+
+    /// Returns whether an object is in this part.
+    pub fn contains(&self, id: &ObjectId) -> bool {
+        self.resource == id.resource
+            && (self.namespace.is_none() || self.namespace == id.namespace)
+            && self.name.as_ref().is_none_or(|name| *name == id.name)
+    }
+
+    /// Returns the keys of the objects.
+    pub fn range(&self, registry: &Registry) -> KeyRange {
+        match self.object() {
+            Some(id) => KeyRange::single(&registry.key(&id)),
+            None => registry.range_of(&self.resource, self.namespace.as_deref()),
+        }
+    }
 }
 
 impl Selection {
     /// Returns the object if the selection names a single one.
     pub fn object(&self) -> Option<ObjectId> {
-        Some(ObjectId {
-            name: self.name.clone()?,
-            resource: self.resource.clone()?,
-            namespace: self.namespace.clone(),
-        })
-    }
-
-    /// Returns whether an object is selected.
-    pub fn contains(&self, id: &ObjectId) -> bool {
-        let namespace =
-            if id.resource.is("", "namespaces") { Some(&id.name) } else { id.namespace.as_ref() };
-        self.resource.as_ref().is_none_or(|it| *it == id.resource)
-            && self.name.as_ref().is_none_or(|it| *it == id.name)
-            && self.namespace.as_ref().is_none_or(|it| Some(it) == namespace)
-    }
-
-    /// Returns the smallest range with all selected objects. Without a resource, this is the whole registry.
-    pub fn range(&self) -> KeyRange {
-        match (self.object(), &self.resource) {
-            (Some(id), _) => KeyRange::single(&self.registry.key(&id)),
-            (None, Some(resource)) => self.registry.range_of(resource, self.namespace.as_deref()),
-            (None, None) => self.registry.range(),
+        match self.parts.as_slice() {
+            [only] => only.object(),
+            _ => None,
         }
     }
 
-    /// Returns one range for each selected resource, in order. Without a resource, these are the built-in ones, those
-    /// with a current or deleted definition, and those with objects at one of the revisions `at`. The reads are stale.
+    /// Returns whether the kind, the namespace and the name of an object are selected.
+    pub fn contains(&self, id: &ObjectId) -> bool {
+        if self.excepts(id) {
+            return false;
+        }
+        if !self.parts.is_empty() {
+            return self.parts.iter().any(|part| part.contains(id));
+        }
+        let Some(namespace) = &self.namespace else { return true };
+        id.namespace.as_ref() == Some(namespace) || *id == ObjectId::namespace(namespace)
+    }
+
+    /// Returns whether the user has excluded an object.
+    pub fn excepts(&self, id: &ObjectId) -> bool {
+        self.excepted.iter().any(|part| part.contains(id))
+    }
+
+    /// Returns whether [`Selection::matches`] can be false.
+    pub fn depends_on_content(&self) -> bool {
+        !self.labels.is_empty() || self.release.is_some()
+    }
+
+    /// Returns whether an object has the selected labels, and belongs to the selected release.
+    pub fn matches(&self, id: &ObjectId, json: &Value) -> bool {
+        if let Some(selected) = &self.release
+            && !Release::of(id, json).is_some_and(|actual| selected.includes(&actual))
+        {
+            return false;
+        }
+        self.labels.matches(&json["metadata"]["labels"])
+    }
+
+    /// Returns one range with all selected objects. Unless there is exactly one part, this is the whole registry.
+    pub fn range(&self) -> KeyRange {
+        match self.parts.as_slice() {
+            [only] => only.range(&self.registry),
+            _ => self.registry.range(),
+        }
+    }
+
+    /// Returns ranges with all selected objects, in order and without overlaps. Without parts, there is one for each built-in
+    /// resource, each resource with a current or deleted definition, and each resource with objects at one of the revisions `at`.
+    /// The reads are stale.
     ///
     /// # Errors
     /// See [`Call::list`].
     pub async fn ranges(&self, call: &Call, at: &[Revision]) -> Result<Vec<KeyRange>, Error> {
-        let Self { registry, resource: None, namespace, .. } = self else {
-            return Ok(vec![self.range()]);
-        };
-        let (call, namespace) = (call.clone().with_follow_up(true), namespace.as_deref());
-        let mut all = Vec::from_iter(BUILT_IN.iter().map(Scoped::from));
-        for revision in at {
-            all.extend(
-                discovery::list_stored(&call, registry, Some(*revision), Consistency::Stale)
-                    .await?,
-            );
+        if !self.parts.is_empty() {
+            return Ok(self.ranges_of_parts());
         }
-        all.retain(|it| it.is_namespaced || namespace.is_none());
+        let registry = &self.registry;
+        let namespace = self.namespace.as_deref();
+        let call = call.clone().with_follow_up(true);
+        let mut kinds = Vec::from_iter(BUILT_IN.iter().map(Scoped::from));
+        for revision in at {
+            let stored =
+                discovery::list_stored(&call, registry, Some(*revision), Consistency::Stale);
+            kinds.extend(stored.await?);
+        }
+        kinds.retain(|kind| kind.is_namespaced || namespace.is_none());
         let mut resources = discovery::list_defined(&call, registry).await?;
-        resources.extend(all.into_iter().map(|it| it.resource));
+        resources.extend(kinds.into_iter().map(|kind| kind.resource));
         let mut ranges =
-            Vec::from_iter(resources.iter().map(|it| registry.range_of(it, namespace)));
-        ranges.extend(
-            namespace.map(|name| KeyRange::single(&registry.key(&ObjectId::namespace(name)))),
-        );
+            Vec::from_iter(resources.iter().map(|resource| registry.range_of(resource, namespace)));
+        if let Some(name) = namespace {
+            ranges.push(KeyRange::single(&registry.key(&ObjectId::namespace(name))));
+        }
         ranges.sort_by(|one, other| one.start.cmp(&other.start));
         Ok(ranges)
+    }
+
+    /// Like [`Selection::ranges`] for a selection with parts.
+    pub fn ranges_of_parts(&self) -> Vec<KeyRange> {
+        let mut ranges = Vec::from_iter(self.parts.iter().map(|part| part.range(&self.registry)));
+        ranges.sort_by(|one, other| one.start.cmp(&other.start));
+        // In `cm,cm/web`, the first range contains the second one.
+        ranges.dedup_by(|later, earlier| earlier.contains(&later.start));
+        ranges
     }
 }

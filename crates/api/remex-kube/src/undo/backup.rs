@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
-use std::slice;
 
 use bytes::Bytes;
 use remex_model::{Error, ErrorCode, Item, Key, List, ListResponse, Record, Revision, Value};
@@ -91,7 +90,7 @@ pub async fn extract(
         return Err(Error::new(ErrorCode::KeyNotFound, detail)
             .hint("check the name and the namespace, or use an earlier moment or backup"));
     }
-    if selection.resource.is_some() {
+    if !selection.parts.is_empty() {
         for version in open.clone() {
             open.extend(reader.contents(&version.id).await?);
         }
@@ -120,10 +119,7 @@ pub(super) async fn resolve(
     let mut reader = Reader::new(Source::Backup(backup), &selector.registry, at);
     let (definitions, selector) = (reader.all(definitions()).await?, selector.clone());
     compute(move || {
-        // Two definitions show that a name is ambiguous, and all of them could need gigabytes.
-        let objects = definitions.iter().filter_map(|it| Object::decode(it.bytes()));
-        let named = objects.filter(|it| selector.resolve_among(slice::from_ref(it)).is_ok());
-        selector.resolve_among(&Vec::from_iter(named.take(2)))
+        selector.resolve_among(definitions.iter().filter_map(|it| Object::decode(it.bytes())))
     })
     .await?
 }

@@ -223,7 +223,7 @@ impl Plan {
 }
 
 fn check_selection(selection: &Selection) -> Result<(), Error> {
-    let detail = match &selection.resource {
+    let detail = match selection.parts.first().map(|part| &part.resource) {
         None if selection.namespace.is_none() => {
             "an undo needs an object, a kind or a namespace".to_owned()
         }
@@ -237,7 +237,7 @@ fn check_selection(selection: &Selection) -> Result<(), Error> {
 
 /// Returns a range whose history is as long as that of the objects. Events and leases have a shorter one.
 fn history_range(selection: &Selection) -> KeyRange {
-    match (&selection.resource, &selection.namespace) {
+    match (selection.parts.first(), &selection.namespace) {
         (None, Some(name)) => KeyRange::single(&selection.registry.key(&ObjectId::namespace(name))),
         _ => selection.range(),
     }

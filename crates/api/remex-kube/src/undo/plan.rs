@@ -73,7 +73,7 @@ impl<'a> Planner<'a> {
             return Err(Error::new(ErrorCode::KeyNotFound, detail)
                 .hint("check the name, the namespace and the moment with: remex kube log"));
         }
-        if !self.selection.resource.as_ref().is_some_and(|it| Role::of(it).is_container()) {
+        if !self.selection.parts.iter().any(|it| Role::of(&it.resource).is_container()) {
             return Ok(selected);
         }
         for id in Vec::from_iter(selected.keys().cloned()) {
@@ -142,7 +142,7 @@ impl<'a> Planner<'a> {
     }
 
     fn is_kind_selected(&self, id: &ObjectId) -> bool {
-        self.selection.resource.as_ref() == Some(&id.resource)
+        self.selection.parts.iter().any(|part| part.resource == id.resource)
     }
 
     fn is_named(&self, id: &ObjectId) -> bool {

@@ -12,7 +12,7 @@ use remex_ops::{Call, compute};
 use super::version::{Owner, Role, Version, defined_resource};
 use super::{Backup, Change};
 use crate::names::definitions;
-use crate::{ObjectId, Registry, Resource, Selection};
+use crate::{ObjectId, Part, Registry, Resource, Selection};
 
 /// Number of keys in one read.
 const PAGE_KEYS: usize = 500;
@@ -98,7 +98,7 @@ impl<'a> Reader<'a> {
         &mut self,
         selection: &Selection,
     ) -> Result<Option<ObjectId>, Error> {
-        let custom = selection.resource.as_ref().filter(|resource| resource.is_custom());
+        let custom = selection.parts.iter().map(|it| &it.resource).find(|it| it.is_custom());
         let namespace = selection.namespace.as_ref().map(ObjectId::namespace);
         let mut deleted = None;
         for id in [namespace, custom.map(ObjectId::definition)].into_iter().flatten() {
@@ -120,7 +120,7 @@ impl<'a> Reader<'a> {
             Source::Backup(_) => vec![selection.range()],
         };
         let registry = self.registry;
-        let ranges = match selection.resource {
+        let ranges = match selection.parts.first() {
             Some(_) => ranges,
             None => ranges.iter().flat_map(|range| registry.lasting(range)).collect(),
         };
@@ -238,7 +238,14 @@ impl<'a> Reader<'a> {
     }
 
     fn selection(&self, resource: Option<Resource>, namespace: Option<String>) -> Selection {
-        Selection { registry: self.registry.clone(), resource, namespace, name: None }
+        let parts = Vec::from_iter(resource.map(|resource| Part {
+            resource,
+            namespace: None,
+            name: None,
+            is_namespaced: true,
+            is_implied: false,
+        }));
+        Selection { registry: self.registry.clone(), parts, namespace, ..Selection::default() }
     }
 
     async fn keep(&mut self, mut version: Version) -> Result<Arc<Version>, Error> {

@@ -19,25 +19,67 @@ pub(super) struct Scope {
 }
 
 impl Scope {
-    /// Adds the words `KIND`, `KIND/NAME` or `KIND NAME`, if there are any.
+    /// Adds the words, if there are any: `KIND[,KIND…] [NAME…]`, or several times `KIND/NAME`.
     pub(super) fn select(&self, words: &[String]) -> Result<KubeObjects, Failure> {
-        let parts: Vec<_> = words.iter().flat_map(|word| word.split('/')).collect();
-        if parts.len() > 2 || parts.contains(&"") {
-            return Err(Failure::usage(format!(
-                "'{}' is not one kind or one object",
-                words.join(" ")
-            ))
-            .hint("write KIND or KIND/NAME, such as deployment/web"));
-        }
-        if parts.len() == 2 && self.all_namespaces {
+        let mut objects = KubeObjects::default();
+        objects.namespace = self.namespace.clone();
+        objects.etcd_prefix = self.etcd_prefix.clone();
+        let items = list_items(words)?;
+        if self.all_namespaces && items.iter().any(|item| item.name.is_some()) {
             return Err(Failure::usage("an object with a name is in only one namespace")
                 .hint("replace -A with -n NAMESPACE"));
         }
-        let (mut objects, mut parts) =
-            (KubeObjects::default(), parts.into_iter().map(str::to_owned));
-        (objects.kind, objects.name) = (parts.next(), parts.next());
-        (objects.namespace, objects.etcd_prefix) =
-            (self.namespace.clone(), self.etcd_prefix.clone());
+        match items.as_slice() {
+            [] => {}
+            // An older node knows no lists, and the name of a role may contain a comma.
+            [only] => {
+                objects.kind = Some(only.kind.to_owned());
+                objects.name = only.name.map(str::to_owned);
+            }
+            _ => objects.kind = Some(Vec::from_iter(items.iter().map(Item::to_text)).join(",")),
+        }
         Ok(objects)
     }
+}
+
+/// A kind, or one object.
+struct Item<'a> {
+    kind: &'a str,
+    name: Option<&'a str>,
+}
+
+impl Item<'_> {
+    fn to_text(&self) -> String {
+        match self.name {
+            Some(name) => format!("{}/{name}", self.kind),
+            None => self.kind.to_owned(),
+        }
+    }
+}
+
+fn list_items(words: &[String]) -> Result<Vec<Item<'_>>, Failure> {
+    let Some((first, names)) = words.split_first() else { return Ok(Vec::new()) };
+    let invalid = || {
+        Failure::usage(format!("'{}' is not a list of kinds or of objects", words.join(" ")))
+            .hint("write KIND or KIND/NAME, such as cm,secrets or deployment/web service/web")
+    };
+    let mut items = Vec::new();
+    if first.contains('/') {
+        for word in words {
+            let (kind, name) = word.split_once('/').ok_or_else(invalid)?;
+            items.push(Item { kind, name: Some(name) });
+        }
+    } else {
+        for kind in first.split(',') {
+            if names.is_empty() {
+                items.push(Item { kind, name: None });
+            }
+            items.extend(names.iter().map(|name| Item { kind, name: Some(name) }));
+        }
+    }
+    let is_word = |text: &str| !text.is_empty() && !text.contains('/');
+    if !items.iter().all(|item| is_word(item.kind) && item.name.is_none_or(is_word)) {
+        return Err(invalid());
+    }
+    Ok(items)
 }

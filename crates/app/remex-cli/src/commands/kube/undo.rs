@@ -187,7 +187,7 @@ impl Undo {
         let backup = OpenedBackup::open(place, self.to, &range, globals).await?;
         let _spinner = spinner("finding the objects in the backup".to_owned(), globals);
         let namespace = namespace.or((!is_everywhere).then(|| "default".to_owned()));
-        let selector = Selector { registry, kind, name, namespace };
+        let selector = Selector { registry, kind, name, namespace, ..Selector::default() };
         let extract = undo::extract(&backup, backup.revision, &selector, self.keep_deleting);
         let extract = Box::pin(extract).await.map_err(unreadable)?;
         let objects = extract.objects().map(|(key, value, created)| {

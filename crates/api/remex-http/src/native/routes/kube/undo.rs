@@ -10,7 +10,7 @@ use base64::{DecodeError, Engine};
 use bytes::Bytes;
 use http::StatusCode;
 use remex_kube::undo::{Action, Extract, Plan, Undo, Writer};
-use remex_kube::{ObjectDifference, Registry, Selection, Selector};
+use remex_kube::{ObjectDifference, Part, Registry, Selection, Selector};
 use remex_model::auth::{Need, Verb};
 use remex_model::{Consistency, Error, ErrorCode, KeyRange, Limits, Revision};
 use remex_ops::{Call, compute};
@@ -166,7 +166,7 @@ impl UndoRequestBody {
         }
         let registry = self.etcd_prefix.as_deref().map(Registry::new).unwrap_or_default();
         Ok(Undo {
-            selector: Selector { registry, kind, name, namespace },
+            selector: Selector { registry, kind, name, namespace, ..Selector::default() },
             to: self.to.into_moment("to")?,
             backup: self.backup.map(into_extract).transpose()?,
             if_revision: self.if_revision.map(Revision),
@@ -278,7 +278,8 @@ async fn respond(shared: &NativeState, call: &Call, request: Request) -> Handler
 
 /// A kind without namespaces ignores the namespace of a request. So `undo namespace -n shop` would delete all newer namespaces.
 fn refuse_whole_cluster(selection: &Selection) -> Result<(), Error> {
-    let Selection { resource: Some(kind), namespace: None, name, .. } = selection else {
+    let Some(Part { resource: kind, is_namespaced: false, name, .. }) = selection.parts.first()
+    else {
         return Ok(());
     };
     let (detail, hint) = match name {
@@ -297,9 +298,13 @@ fn refuse_whole_cluster(selection: &Selection) -> Result<(), Error> {
 
 /// Returns the detail of the audit record.
 fn describe(undo: &Undo, plan: &Plan) -> String {
-    let Selection { registry, resource, namespace, name } = &plan.selection;
-    let kind = resource.as_ref().map_or("all objects".to_owned(), ToString::to_string);
-    let name = name.as_ref().map(|name| format!("/{name}")).unwrap_or_default();
+    let Selection { registry, parts, namespace, .. } = &plan.selection;
+    let kind = parts.first().map_or("all objects".to_owned(), |part| part.resource.to_string());
+    let name = parts
+        .first()
+        .and_then(|part| part.name.as_ref())
+        .map(|name| format!("/{name}"))
+        .unwrap_or_default();
     let place = namespace.as_ref().map(|it| format!(" in the namespace {it}")).unwrap_or_default();
     let source = if undo.backup.is_some() { " of a backup" } else { "" };
     let counts = [Action::Restore, Action::Change, Action::Delete].map(|action| {

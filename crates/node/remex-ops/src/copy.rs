@@ -13,6 +13,7 @@ use remex_model::{
 use sha2::{Digest, Sha256};
 
 use crate::Call;
+use crate::diff::ChangedKey;
 use crate::guarded::{ATTEMPTS_MAX, Request};
 use crate::side_effects::{SideEffect, SideEffects, is_lock};
 
@@ -47,6 +48,8 @@ pub struct Copied {
     pub count: usize,
     /// The keys in their order.
     pub keys: Vec<CopiedKey>,
+    /// The new names whose value or lease changes, in their order.
+    pub changes: Vec<ChangedKey>,
     /// What the caller may not expect.
     pub effects: SideEffects,
 }
@@ -58,8 +61,10 @@ pub struct CopiedKey {
     pub from: Key,
     /// The new name.
     pub to: Key,
-    /// Whether a key with the new name loses its value.
+    /// Whether a key with the new name is overwritten.
     pub replaces: bool,
+    /// Whether that key has the same value and lease already.
+    pub is_equal: bool,
 }
 
 #[derive(Default)]
@@ -67,6 +72,9 @@ struct Plan {
     guard: Guard,
     writes: Vec<Write>,
     keys: Vec<CopiedKey>,
+    changes: Vec<ChangedKey>,
+    /// The size of the old values in `changes`.
+    replaced_bytes: usize,
     effects: SideEffects,
 }
 
@@ -89,7 +97,7 @@ pub async fn copy(
     let (follow_up, mut attempts) = (call.clone().with_follow_up(true), 0);
     loop {
         attempts += 1;
-        let Plan { guard, writes, keys, effects } = match copy
+        let Plan { guard, writes, keys, changes, effects, .. } = match copy
             .plan(if attempts == 1 { call } else { &follow_up })
             .await
         {
@@ -101,17 +109,21 @@ pub async fn copy(
             is_repeated: false,
             count: keys.len(),
             keys,
+            changes,
             effects,
         };
         if copy.is_dry_run {
             let command = Command { writes, ..Command::default() };
-            Call::written(follow_up.check_write(command.into(), false).await?.outcome)?;
+            let checked = follow_up.check_write(command.into(), false).await;
+            checked.and_then(|it| Call::written(it.outcome)).map_err(advise_parts)?;
             return Ok(copied);
         }
         match request.write(&follow_up, guard, writes).await {
             Ok(written) if written.repeated => return Ok(repeated(&written)),
             Ok(Written { revision, .. }) => return Ok(Copied { revision, ..copied }),
-            Err(error) if error.code != ErrorCode::RevisionMismatch => return Err(error),
+            Err(error) if error.code != ErrorCode::RevisionMismatch => {
+                return Err(advise_parts(error));
+            }
             Err(_) if attempts < ATTEMPTS_MAX => {}
             Err(error) => return Err(changed(&error.detail)),
         }
@@ -125,7 +137,16 @@ fn repeated(written: &Written) -> Copied {
         is_repeated: true,
         count: puts.count(),
         keys: Vec::new(),
+        changes: Vec::new(),
         effects: SideEffects::default(),
+    }
+}
+
+/// Replaces the general advice for a write that is too large, which is meant for deletes.
+fn advise_parts(error: Error) -> Error {
+    match error.code {
+        ErrorCode::RequestTooLarge => error.hint("take fewer keys at a time, with longer prefixes"),
+        _ => error,
     }
 }
 
@@ -142,6 +163,23 @@ fn lock_refusal(key: &Key) -> Error {
 
 fn quoted(key: &Key) -> String {
     format!("`{}`", String::from_utf8_lossy(key.as_bytes()))
+}
+
+impl Plan {
+    /// Keeps a change for the preview. The store would refuse to replace more data, so its limit also bounds this memory.
+    fn add_change(&mut self, change: ChangedKey) -> Result<(), Error> {
+        if let Some(old) = &change.old {
+            self.replaced_bytes += old.value.bytes.len();
+        }
+        if self.replaced_bytes > Guard::WORK_BYTES_MAX {
+            let max = Guard::WORK_BYTES_MAX >> 20;
+            let detail =
+                format!("one atomic write cannot replace more than {max} MiB of stored data");
+            return Err(advise_parts(Error::new(ErrorCode::RequestTooLarge, detail)));
+        }
+        self.changes.push(change);
+        Ok(())
+    }
 }
 
 impl CopyKeys {
@@ -219,7 +257,8 @@ impl CopyKeys {
         }
         let get = Get { key: to.clone(), options: ReadOptions::default() };
         let mut replaced_lease = None;
-        if let Some(existing) = call.get(get, Consistency::Stale).await?.record {
+        let old = call.get(get, Consistency::Stale).await?.record;
+        if let Some(existing) = &old {
             if is_lock(&to, existing.lease) {
                 return Err(lock_refusal(&to));
             }
@@ -233,9 +272,15 @@ impl CopyKeys {
         if let Some(effect) = SideEffect::of_put(replaced_lease, record.lease) {
             plan.effects.add(effect, &to);
         }
-        plan.writes.push(Write::Put { key: to.clone(), value: record.value, lease: record.lease });
-        plan.keys.push(CopiedKey { from, to, replaces: replaced_lease.is_some() });
-        Ok(())
+        plan.writes.push(Write::Put {
+            key: to.clone(),
+            value: record.value.clone(),
+            lease: record.lease,
+        });
+        let change = ChangedKey { key: to.clone(), old, new: Some(record) };
+        let is_equal = !change.differs();
+        plan.keys.push(CopiedKey { from, to, replaces: replaced_lease.is_some(), is_equal });
+        if is_equal { Ok(()) } else { plan.add_change(change) }
     }
 
     fn check_unchanged(&self, key: &Key, written: Revision) -> Result<(), Error> {

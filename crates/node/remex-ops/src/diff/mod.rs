@@ -3,6 +3,7 @@
 //! - [`between`] compares two values.
 //! - [`compare`] finds the keys of a range that differ between two revisions, and [`describe`] compares their values.
 //!   [`page`] does both.
+//! - A [`Pair`] finds the keys that differ between two prefixes.
 //!
 //! Invariants:
 //! - A value counts as JSON if its bytes are JSON, even if it is not stored as JSON, because etcd clients store only bytes.
@@ -12,6 +13,7 @@ mod excerpt;
 mod invisible;
 mod json;
 mod keys;
+pub(crate) mod pair;
 mod range;
 #[cfg(test)]
 mod tests;
@@ -28,6 +30,7 @@ pub use self::json::summarize_path;
 pub use self::keys::{
     ChangeType, ChangedKey, KeyDifference, describe, describe_with, shorten_history,
 };
+pub use self::pair::Pair;
 pub(crate) use self::range::resolve_up_to;
 pub use self::range::{Comparison, ComparisonPage, DifferencePage, compare, page};
 use crate::json::Json;

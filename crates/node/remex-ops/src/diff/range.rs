@@ -161,7 +161,15 @@ pub async fn page(
     limit: usize,
     consistency: Consistency,
 ) -> Result<DifferencePage, Error> {
-    let ComparisonPage { keys, mut next } = compare(call, comparison, limit, consistency).await?;
+    describe_page(comparison, compare(call, comparison, limit, consistency).await?).await
+}
+
+/// Compares the values of a page. If that takes too long, the page ends earlier.
+pub(super) async fn describe_page(
+    comparison: &Comparison,
+    page: ComparisonPage,
+) -> Result<DifferencePage, Error> {
+    let ComparisonPage { keys, mut next } = page;
     let count = keys.len();
     let items = describe(keys).await?;
     if items.len() < count {

@@ -20,6 +20,7 @@ pub(super) enum Warning {
     KeepsLease,
     GetsLease,
     DeletesLeased,
+    NotInBackup,
 }
 
 impl Warning {
@@ -45,6 +46,7 @@ impl Warning {
             }
             Self::GetsLease => "restored with the earlier lease, and deleted again when it ends",
             Self::DeletesLeased => SideEffect::DeletesLeased.text(),
+            Self::NotInBackup => "not in the backup, so the revert deletes it",
         };
         side_effects::describe(first, count, decision)
     }

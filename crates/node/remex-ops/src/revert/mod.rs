@@ -3,18 +3,21 @@
 //! - The write has a [`Guard`](remex_model::Guard) for the whole range, so it fails if any key differs from what was read.
 //! - The state of a key is its value and its lease. `leases` has the rules for a lease that cannot return.
 //! - A revert above the limits of one write is refused, unless the caller asks for steps.
+//! - The earlier state comes from the history, or from the keys of a backup that the caller sends.
 
 mod leases;
 mod plan;
+mod saved;
 
 use bytes::Bytes;
 use remex_model::{
-    Consistency, Encoder, Error, ErrorCode, Get, HistoryPosition, Key, KeyRange, List, Moment,
-    ReadHistory, ReadOptions, RequestKey, Revision, Value, Written,
+    Command, Consistency, Encoder, Error, ErrorCode, Get, HistoryPosition, Key, KeyRange, List,
+    Moment, ReadHistory, ReadOptions, RequestKey, Revision, Value, Written,
 };
 use sha2::{Digest, Sha256};
 
-use self::plan::{Plan, successor};
+use self::plan::{Plan, Source, successor};
+pub use self::saved::SavedKeys;
 use crate::Call;
 use crate::diff::{KeyDifference, describe, resolve_up_to};
 use crate::guarded::{ATTEMPTS_MAX, Request};
@@ -69,13 +72,16 @@ impl Revert {
     }
 
     /// Returns the bytes by which the store recognizes a retry.
-    fn identifier(&self) -> Bytes {
+    fn identifier(&self, saved: Option<&SavedKeys>) -> Bytes {
         let mut out = Vec::new();
         let mut encoder = Encoder::new(&mut out);
         self.range.encode(&mut encoder);
         encoder.bytes(self.to.to_string().as_bytes());
         encoder.u64(self.if_revision.map_or(0, Revision::get));
         encoder.bool(self.in_steps);
+        if let Some(saved) = saved {
+            encoder.bytes(&saved.digest());
+        }
         Bytes::copy_from_slice(&Sha256::digest(out))
     }
 }
@@ -114,16 +120,47 @@ pub async fn revert(
     revert: &Revert,
     request_key: Option<RequestKey>,
 ) -> Result<Reverted, Error> {
+    execute(call, revert, None, request_key).await
+}
+
+/// Like [`revert`], but the keys get their state in a backup instead of that at [`Revert::to`].
+///
+/// # Errors
+/// See [`revert`]. [`ErrorCode::BadRequest`] if a saved key is outside of the range.
+pub async fn revert_to_backup(
+    call: &Call,
+    revert: &Revert,
+    saved: &SavedKeys,
+    request_key: Option<RequestKey>,
+) -> Result<Reverted, Error> {
+    // The guard protects only the range.
+    let is_inside = |key: &Key| revert.range.contains(key.as_bytes());
+    let is_before_end = |key: &Key| saved.end.as_ref().is_none_or(|end| key < end);
+    let fits = saved.records.keys().all(|key| is_inside(key) && is_before_end(key));
+    if !fits || !saved.end.iter().all(is_inside) {
+        let detail = "a key of the backup is outside of the keys to revert";
+        return Err(Error::new(ErrorCode::BadRequest, detail).hint("send only the selected keys"));
+    }
+    execute(call, revert, Some(saved), request_key).await
+}
+
+async fn execute(
+    call: &Call,
+    revert: &Revert,
+    saved: Option<&SavedKeys>,
+    request_key: Option<RequestKey>,
+) -> Result<Reverted, Error> {
     if revert.range.as_key().is_some_and(|key| key.as_bytes().is_empty()) {
         call.service().limits().admit_key(&Key::from(""))?;
     }
     let key = request_key.filter(|_| !revert.is_dry_run);
-    let request = Request { range: revert.range.clone(), identifier: revert.identifier(), key };
+    let request =
+        Request { range: revert.range.clone(), identifier: revert.identifier(saved), key };
     let (mut first, follow_up) = (Some(call), call.clone().with_follow_up(true));
     let (mut result, mut attempts) = (Reverted::default(), 0);
     loop {
         attempts += 1;
-        let plan = prepare(first.take().unwrap_or(&follow_up), revert, &mut result).await;
+        let plan = prepare(first.take().unwrap_or(&follow_up), revert, saved, &mut result).await;
         let plan = match plan.map_err(with_oldest_target) {
             Ok(plan) => plan,
             Err(error) => {
@@ -131,6 +168,11 @@ pub async fn revert(
                 return repeated(&follow_up, revert, &written, result.to).await;
             }
         };
+        // A backup can come from a cluster with higher limits.
+        if revert.is_dry_run && saved.is_some() && result.count > 0 {
+            let command = Command { writes: plan.writes(), ..Command::default() };
+            Call::written(follow_up.check_write(command.into(), false).await?.outcome)?;
+        }
         let has_effect = result.count > 0 || revert.if_revision.is_some() || request.key.is_some();
         if revert.is_dry_run || !has_effect {
             return Ok(result);
@@ -165,22 +207,38 @@ fn with_oldest_target(error: Error) -> Error {
 }
 
 /// Plans the revert, and describes it in `result`.
-async fn prepare(call: &Call, revert: &Revert, result: &mut Reverted) -> Result<Plan, Error> {
+async fn prepare(
+    call: &Call,
+    revert: &Revert,
+    saved: Option<&SavedKeys>,
+    result: &mut Reverted,
+) -> Result<Plan, Error> {
     let range = &revert.range;
     let newest = List { range: range.clone(), limit: 1, keys_only: true, ..List::default() };
     // After this read, the node has all acknowledged writes.
     let newest = call.list(newest, Consistency::Linearizable).await?.revision;
     let call = &call.clone().with_follow_up(true);
-    result.to = resolve_up_to(newest, call, range, revert.to).await?.min(newest);
+    let source = match saved {
+        Some(saved) => Source::Backup(saved),
+        None => Source::History(resolve_up_to(newest, call, range, revert.to).await?.min(newest)),
+    };
+    result.to = source.revision();
     let base = Moment::Revision(revert.if_revision.unwrap_or(newest).get());
     result.revision = resolve_up_to(newest, call, range, base).await?;
-    let plan = Plan::new(call, range, (result.revision, result.to), !revert.in_steps).await?;
+    // Beyond the saved keys of this step, every key would seem to be missing in the backup.
+    let saved_end = saved.and_then(|saved| saved.end.clone());
+    let mut covered = range.clone();
+    if let Some(end) = &saved_end {
+        covered.end = Some(end.bytes().clone());
+    }
+    let plan = Plan::new(call, &covered, result.revision, source, !revert.in_steps).await?;
     if let Some(refusal) = plan.refusal(call).filter(|_| !revert.in_steps) {
         return Err(refusal);
     }
     plan.authorize(call).await?;
-    (result.count, result.warnings, result.next) =
-        (plan.changes.len(), plan.warnings(), plan.next());
+    result.count = plan.changes.len();
+    result.warnings = plan.warnings();
+    result.next = plan.next().or(saved_end);
     if let Some(prefix) = revert.selected_prefix() {
         let mut effects = SideEffects::default();
         for change in &plan.changes {

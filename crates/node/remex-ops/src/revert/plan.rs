@@ -7,10 +7,11 @@ use remex_model::{
     Consistency, Error, ErrorCode, Guard, Key, KeyRange, List, ReadOptions, Revision, Write,
 };
 
+use super::SavedKeys;
 use super::leases::{Leases, Warning};
 use crate::Call;
 use crate::deadline::now;
-use crate::diff::{self, ChangedKey, Comparison};
+use crate::diff::{self, ChangedKey, Comparison, ComparisonPage};
 
 /// Number of keys in one read.
 const READ_KEYS: usize = 1000;
@@ -23,6 +24,29 @@ enum Limit {
     RangeKeys,
     Work,
     Time,
+}
+
+/// Where the earlier state is.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Source<'a> {
+    History(Revision),
+    Backup(&'a SavedKeys),
+}
+
+impl Source<'_> {
+    pub(super) fn revision(self) -> Revision {
+        match self {
+            Self::History(revision) => revision,
+            Self::Backup(saved) => saved.revision,
+        }
+    }
+
+    async fn compare(self, call: &Call, rest: &Comparison) -> Result<ComparisonPage, Error> {
+        match self {
+            Self::History(_) => diff::compare(call, rest, READ_KEYS, Consistency::Stale).await,
+            Self::Backup(saved) => saved.compare(call, rest).await,
+        }
+    }
 }
 
 /// The changes from the revision of the guard to an earlier state.
@@ -43,17 +67,18 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    /// Plans the change of a range from the revision `base` to the revision `to`. With `counts_all`, the search continues beyond
+    /// Plans the change of a range from the revision `base` to the state in `source`. With `counts_all`, the search continues beyond
     /// the limits, for the numbers in [`Plan::refusal`].
     pub(super) async fn new(
         call: &Call,
         range: &KeyRange,
-        (base, to): (Revision, Revision),
+        base: Revision,
+        source: Source<'_>,
         counts_all: bool,
     ) -> Result<Self, Error> {
         let mut plan = Self::default();
         (plan.guard.range, plan.guard.revision) = (range.clone(), base);
-        plan.find_changes(call, to, counts_all).await?;
+        plan.find_changes(call, source, counts_all).await?;
         plan.count_keys(call).await?;
         Ok(plan)
     }
@@ -61,21 +86,27 @@ impl Plan {
     async fn find_changes(
         &mut self,
         call: &Call,
-        to: Revision,
+        source: Source<'_>,
         counts_all: bool,
     ) -> Result<(), Error> {
         let (limits, mut leases) = (call.service().limits(), Leases::default());
         let is_single = self.guard.range.as_key().is_some();
         let end = now() + call.deadline().saturating_duration_since(now()) / 2;
-        let mut rest = Comparison::new(self.guard.range.clone(), self.guard.revision, to);
+        let mut rest =
+            Comparison::new(self.guard.range.clone(), self.guard.revision, source.revision());
         loop {
-            let page = diff::compare(call, &rest, READ_KEYS, Consistency::Stale).await?;
+            let page = source.compare(call, &rest).await?;
             for mut change in page.keys {
                 let (lease, warning) = leases.decide(call, &change, is_single).await?;
                 if let Some(warning) = warning.filter(|_| self.end.is_none()) {
                     self.warnings.push((change.key.clone(), warning));
                 }
                 let Some(lease) = lease else { continue };
+                // Many such keys are the sign of a wrong backup.
+                let is_unsaved = matches!(source, Source::Backup(_)) && change.new.is_none();
+                if is_unsaved && self.end.is_none() {
+                    self.warnings.push((change.key.clone(), Warning::NotInBackup));
+                }
                 self.found.0 += 1;
                 self.found.1 += change.key.bytes().len();
                 if let Some(record) = &mut change.new {

@@ -86,6 +86,23 @@ impl DevProcess {
         dev
     }
 
+    fn wait_banner(&self) -> String {
+        wait::until("banner", || self.logs.stdout().unwrap().contains("Ctrl-C stops the cluster"));
+        self.logs.stdout().unwrap()
+    }
+
+    /// Runs a command of `remex` on the first node, and returns its standard output.
+    fn run(&self, line: &str) -> String {
+        let endpoint = self.addresses.0[0][0].to_string();
+        let words: Vec<&str> = line.split(' ').chain(["-e", &endpoint]).collect();
+        expect_success(run(&words))
+    }
+
+    fn revision(&self) -> u64 {
+        let listing = self.addresses.client(0).get("/v1/kv?limit=1").unwrap().json().unwrap();
+        listing["revision"].as_u64().unwrap()
+    }
+
     /// Stops `remex dev` with a signal. The exit code must be 0.
     fn stop(mut self, signal: Signal) {
         self.process.signal(signal).unwrap();
@@ -206,6 +223,46 @@ fn dev_stops_all_nodes_on_sigterm_and_reuses_kept_data() {
     let again = DevProcess::start_at(directory.path(), addresses, &flags);
     assert_eq!(get(&again.addresses, 2, "color"), "blue");
     again.stop(Signal::INT);
+}
+
+#[test]
+fn dev_logs_a_normal_start_only_on_request() {
+    for (options, has_log) in [(&[][..], false), (&["--log-level", "info"], true)] {
+        let directory = tempfile::tempdir().unwrap();
+        let dev = DevProcess::start(directory.path(), free_base(), options);
+        assert!(dev.wait_banner().starts_with("The cluster serves:"));
+        let logs = dev.logs.clone();
+        dev.stop(Signal::TERM);
+        assert_eq!(logs.stderr().unwrap().contains("INFO"), has_log, "{}", logs.tail());
+    }
+}
+
+#[test]
+fn sample_has_mistakes_to_undo_and_a_restart_adds_nothing() {
+    let directory = tempfile::tempdir().unwrap();
+    let keep = directory.path().join("kept");
+    let flags = ["--sample", "--keep", keep.to_str().unwrap()];
+    let dev = DevProcess::start(directory.path(), free_base(), &flags);
+    let banner = dev.wait_banner();
+    let (_, after_undo) = banner.split_once("kube undo ").unwrap();
+    let bad_rollout: u64 = after_undo.split(' ').next().unwrap().parse().unwrap();
+    let log = dev.run("kube log -n shop -o table");
+    let row = log.lines().find(|row| row.contains("kubectl-set")).unwrap();
+    assert!(row.contains(&bad_rollout.to_string()) && row.contains("deployment/web"), "{log}");
+
+    dev.run(&format!("kube undo -n shop --to {} --yes", bad_rollout - 1));
+    assert!(dev.run("kube get deployment/web -n shop").contains("shop/web:1.4.2"));
+    assert!(dev.run("kube get configmap/settings -n shop").contains("CURRENCY"));
+    dev.run("del --prefix app/ --yes");
+    let revision = dev.revision();
+    let addresses = dev.addresses.clone();
+    dev.stop(Signal::TERM);
+
+    let other_logs = tempfile::tempdir().unwrap();
+    let again = DevProcess::start_at(other_logs.path(), addresses, &flags);
+    assert!(again.wait_banner().contains("--sample has added nothing"));
+    assert_eq!(again.revision(), revision);
+    again.stop(Signal::TERM);
 }
 
 #[test]
@@ -366,6 +423,7 @@ fn contradicting_options_are_usage_errors() {
     for options in [
         &["--dry-run", "--tmux"][..],
         &["--dry-run", "--write", "x"],
+        &["--sample", "--dry-run"],
         &["--tmux", "--write", "x"],
         &["--keep", "x", "--write", "x"],
         &["--name-prefix", "a b"],

@@ -2,12 +2,14 @@
 
 use std::path::Path;
 
+use remex_client::{ClientTls, Endpoint};
 use remex_dialects::Dialect;
 use remex_input::lookup;
 
 use super::directory::Directory;
 use super::layout::{Layout, Member, local};
 use crate::server::settings::{self, JOIN_TOKEN_VARIABLE};
+use crate::terminal::exit::Failure;
 
 /// The data that `remex dev` needs to start the nodes of a cluster.
 pub(super) struct Cluster {
@@ -15,11 +17,28 @@ pub(super) struct Cluster {
     pub(super) directory: Directory,
     /// Log level of the nodes. `None` for the default.
     pub(super) log_level: Option<String>,
+    pub(super) wants_sample: bool,
+}
+
+impl Cluster {
+    /// Returns the endpoints of all nodes, for requests of `remex dev` itself.
+    pub(super) fn endpoints(&self) -> Result<Vec<Endpoint>, Failure> {
+        let tls = match self.directory.cacert() {
+            Some(file) => Some(ClientTls::load(Some(&file), None)?),
+            None => None,
+        };
+        let endpoint = |member: &Member| {
+            let url = self.directory.url(member.client_port);
+            let endpoint: Endpoint = url.parse().expect("the URL of a port is valid");
+            endpoint.with_optional_tls(tls.clone())
+        };
+        Ok(self.layout.members.iter().map(endpoint).collect())
+    }
 }
 
 /// Returns the arguments of this program that start a node of a cluster.
 pub(super) fn arguments(member: &Member, cluster: &Cluster) -> Vec<String> {
-    let Cluster { layout, directory, log_level } = cluster;
+    let Cluster { layout, directory, log_level, .. } = cluster;
     let nodes = layout.members.len();
     // All nodes run on this machine, so each node gets only a share of the CPU cores for its worker threads.
     let cores = std::thread::available_parallelism().map_or(1, usize::from);

@@ -9,14 +9,18 @@
 //! - print the commands
 //! - write the settings files, and print the commands ([`write`])
 //!
+//! With `--sample`, it adds example data to the running nodes ([`sample`]).
+//!
 //! In each of these modes, `remex dev` uses the same files for a cluster: see [`directory`]. For example,
 //! `remex dev --tmux` can continue a cluster that `remex dev --write` has created.
 
+mod banner;
 mod directory;
 mod launch;
 mod layout;
 mod options;
 mod ports;
+mod sample;
 mod supervise;
 mod tmux;
 mod write;

@@ -5,14 +5,16 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use remex_dialects::Dialect;
 use remex_model::check_node_name;
+use tokio::runtime::Builder;
 
 use super::directory::Directory;
 use super::launch::{self, Cluster};
 use super::layout::{self, Layout};
 use super::ports::{Ports, Purpose, Range};
 use super::tmux::Session;
-use super::{supervise, write};
+use super::{sample, supervise, write};
 use crate::options::Globals;
+use crate::runtime;
 use crate::server::logs::LogFilter;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::{output, shell};
@@ -23,8 +25,11 @@ const KEEP_DEFAULT: &str = "remex-dev";
 /// Run a whole cluster on this machine
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Starts the nodes, prints their logs, and stops them on Ctrl-C. Then the data is deleted. --keep DIR
+Starts the nodes, prints their URLs, and stops them on Ctrl-C. Then the data is deleted. --keep DIR
 keeps the data. The next `remex dev --keep DIR` continues with the same nodes, ports and data.
+
+--sample adds the configuration of an application with a history, and the Kubernetes namespace shop
+with a bad rollout and a deletion. It changes nothing in a cluster that has ever had a key.
 
 By default, the nodes listen for clients on ports 7480, 7490, 7500 … and for other nodes on the next
 port. With START, the ports are START, START+1, START+2 … With START+STEP, their distance is STEP.
@@ -39,6 +44,7 @@ port. With START, the ports are START, START+1, START+2 … With START+STEP, the
 
 Examples:
   remex dev
+  remex dev --sample
   remex dev --tls
   remex dev --nodes 5 --port-base 9000
   remex dev --keep ./cluster
@@ -49,6 +55,9 @@ Examples:
   remex dev --write ./cluster
   remex dev --write ./cluster --as raft --name-prefix node- --client-port 7777 --peer-port 6666")]
 pub(crate) struct Dev {
+    /// Add example data, with mistakes to undo
+    #[arg(long, conflicts_with_all = ["dry_run", "write"])]
+    sample: bool,
     /// Number of nodes, up to 9 [default: 3]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=9))]
     nodes: Option<u16>,
@@ -87,7 +96,8 @@ pub(crate) struct Dev {
     /// With --write: print commands with the options of the store raft, which `remex as raft` accepts
     #[arg(long = "as", value_name = "SYSTEM", value_parser = ["raft"], requires = "write")]
     system: Option<String>,
-    /// Log level of the nodes: error, warn, info, debug, trace [default: info]
+    /// Log level of the nodes: error, warn, info, debug, trace [default: warn; with --tmux, --dry-run
+    /// and --write: info]
     #[arg(long, value_name = "LEVEL", value_parser = log_level)]
     log_level: Option<String>,
 }
@@ -128,7 +138,7 @@ impl Dev {
         let directory = Directory::new(self.keep.as_deref().unwrap_or(Path::new(KEEP_DEFAULT)))?;
         let layout = self.layout_in(&directory)?;
         directory.check_data(&layout)?;
-        let cluster = Cluster { layout, directory, log_level: self.log_level };
+        let cluster = self.cluster(layout, directory);
         if self.dry_run {
             return print_commands(&cluster);
         }
@@ -143,7 +153,9 @@ impl Dev {
             return supervise::run(&cluster, "kept", globals.color);
         };
         let process_ids = session.start(&cluster)?;
-        session.show(&cluster, &process_ids)
+        let runtime = runtime::build(Builder::new_current_thread().enable_all())?;
+        let sample = runtime.block_on(sample::add(&cluster))?;
+        session.show(&cluster, &process_ids, &sample)
     }
 
     /// Runs a cluster in a temporary directory.
@@ -161,7 +173,7 @@ impl Dev {
             directory.create_ca()?;
         }
         let data_note = "deleted at the end; --keep DIR keeps the data";
-        let cluster = Cluster { layout, directory, log_level: self.log_level };
+        let cluster = self.cluster(layout, directory);
         let result = supervise::run(&cluster, data_note, globals.color);
         temporary.close().map_err(|error| {
             let message = format!("cannot delete {}: {error}", cluster.directory.path);
@@ -174,7 +186,7 @@ impl Dev {
     fn write(&self, path: &Path, globals: &Globals) -> Result<(), Failure> {
         let directory = Directory::new(path)?;
         let layout = self.new_layout()?;
-        let cluster = Cluster { layout, directory, log_level: self.log_level.clone() };
+        let cluster = self.cluster(layout, directory);
         let path = &cluster.directory.path;
         let written =
             format!("{path} is complete; to start the nodes, run each command in a terminal:");
@@ -189,6 +201,10 @@ impl Dev {
             let file = shell::quoted(&cluster.directory.settings_file(&member.name));
             output::line(&format!("{} serve --config {file}", shell::program_anywhere()))
         })
+    }
+
+    fn cluster(&self, layout: Layout, directory: Directory) -> Cluster {
+        Cluster { layout, directory, log_level: self.log_level.clone(), wants_sample: self.sample }
     }
 
     /// Returns the nodes of a new cluster.

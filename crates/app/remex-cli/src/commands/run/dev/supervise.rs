@@ -3,11 +3,13 @@
 //! A node stops when its standard input ends. `remex dev` closes the input to stop a node. If `remex dev` is
 //! killed, the system closes the input.
 
+use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
 use clap::ColorChoice;
-use remex_client::{Call, Client, ClientTls, Endpoint};
+use remex_client::{Call, Client, Endpoint};
+use remex_input::lookup;
 use tokio::io::{AsyncBufReadExt, AsyncRead, BufReader};
 use tokio::process::{Child, Command};
 use tokio::runtime::Builder;
@@ -17,11 +19,12 @@ use tokio::time::{sleep, timeout};
 
 use super::launch::{self, Cluster};
 use super::layout::Member;
+use super::{banner, sample};
 use crate::runtime;
+use crate::server::settings;
 use crate::stop::{Input, Stop};
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Label};
-use crate::terminal::shell;
 
 /// Time limit for the shutdown of a node.
 const STOP_MAX: Duration = Duration::from_secs(10);
@@ -42,29 +45,32 @@ enum Order {
 /// Runs the nodes until Ctrl-C, or until all nodes have exited. `data_note` tells the user what happens to the data.
 pub(super) fn run(cluster: &Cluster, data_note: &str, color: ColorChoice) -> Result<(), Failure> {
     let members = &cluster.layout.members;
-    let tls =
-        cluster.directory.cacert().map(|file| ClientTls::load(Some(&file), None)).transpose()?;
+    let endpoints = cluster.endpoints()?;
     let runtime = runtime::build(Builder::new_current_thread().enable_all())?;
     runtime.block_on(async {
         let mut stop = Stop::listen(Input::Ignored)?.with_terminal();
         let (order, orders) = watch::channel(Order::Run);
         let (mut nodes, mut process_ids) = (JoinSet::new(), Vec::new());
         for (number, member) in members.iter().enumerate() {
-            let child = start(member, &launch::arguments(member, cluster))?;
+            let child = start(member, cluster)?;
             process_ids.push(child.id().expect("the child was not awaited yet"));
             let code = COLORS[number % COLORS.len()];
             let label = Label::new(&format!("{} |", member.name), code, color);
             nodes.spawn(supervise(label, child, orders.clone()));
         }
-        let banner = banner(cluster, &process_ids, data_note);
-        let result = tokio::select! {
-            () = stop.requested() => Ok(()),
-            () = all_exited(&mut nodes) => {
-                Err(Failure::new(Exit::Failure, "all nodes have exited")
-                    .remedy("the log lines above show why the nodes exited"))
+        let serve = async {
+            tokio::select! {
+                ended = until_end(&mut stop, &mut nodes) => return ended,
+                () = all_ready(&endpoints) => {}
             }
-            () = print_when_ready(cluster, tls, banner) => Ok(()),
+            // Ctrl-C waits for the sample, because the next start would not complete it.
+            let sample = sample::add(cluster).await?;
+            let banner = banner::describe(cluster, &process_ids, data_note, &sample);
+            // Writing fails only if the parent process has closed standard output.
+            output::write(banner.as_bytes()).ok();
+            until_end(&mut stop, &mut nodes).await
         };
+        let result = serve.await;
         order.send_replace(Order::Stop);
         tokio::select! {
             () = all_exited(&mut nodes) => {}
@@ -77,16 +83,31 @@ pub(super) fn run(cluster: &Cluster, data_note: &str, color: ColorChoice) -> Res
     })
 }
 
+/// Waits for Ctrl-C. Returns an error if all nodes exit before.
+async fn until_end(stop: &mut Stop, nodes: &mut JoinSet<()>) -> Result<(), Failure> {
+    tokio::select! {
+        () = stop.requested() => Ok(()),
+        () = all_exited(nodes) => {
+            Err(Failure::new(Exit::Failure, "all nodes have exited")
+                .remedy("the log lines above show why the nodes exited"))
+        }
+    }
+}
+
 /// Waits until all nodes have exited.
 async fn all_exited(nodes: &mut JoinSet<()>) {
     while nodes.join_next().await.is_some() {}
 }
 
-fn start(member: &Member, arguments: &[String]) -> Result<Child, Failure> {
+fn start(member: &Member, cluster: &Cluster) -> Result<Child, Failure> {
     let failed =
         |error| Failure::new(Exit::Failure, format!("cannot start {}: {error}", member.name));
     let mut command = Command::new(std::env::current_exe().map_err(failed)?);
-    command.args(arguments).args(["--quiet", "--exit-with-parent"]);
+    command.args(launch::arguments(member, cluster)).args(["--quiet", "--exit-with-parent"]);
+    // The nodes share the terminal with the banner, which the log of a normal start would push out of sight.
+    if !has_chosen_log_level(member, cluster) {
+        command.arg("--log-level=warn");
+    }
     launch::variables_per_node().for_each(|variable| {
         command.env_remove(variable);
     });
@@ -101,35 +122,12 @@ fn start(member: &Member, arguments: &[String]) -> Result<Child, Failure> {
         .map_err(failed)
 }
 
-fn banner(cluster: &Cluster, process_ids: &[u32], data_note: &str) -> String {
-    let members = &cluster.layout.members;
-    let mut text = String::from("\nThe cluster serves:\n");
-    for (member, process_id) in members.iter().zip(process_ids) {
-        let (url, peers) = (cluster.directory.url(member.client_port), member.peer_address());
-        text.push_str(&format!("  {}  {url}  (peers {peers})  pid {process_id}\n", member.name));
-        for (dialect, port) in &member.dialects {
-            text.push_str(&format!("      {dialect} on {}\n", cluster.directory.url(*port)));
-        }
-    }
-    let first = cluster.directory.url(members[0].client_port);
-    let other = cluster.directory.url(members[1 % members.len()].client_port);
-    let cacert = shell::cacert_option(cluster.directory.cacert().as_deref());
-    let program = shell::program();
-    text.push_str(&format!(
-        "Data: {} ({data_note})\nConsole: {first}/console/\n\
-         Try:\n  curl{cacert} -X PUT {first}/v1/kv/hello -d '\"world\"'\n  \
-         curl{cacert} -i {other}/v1/kv/hello\n  {program} status{}{cacert}\n",
-        cluster.directory.path,
-        shell::endpoint_option(&first),
-    ));
-    for (dialect, port) in &members[0].dialects {
-        text.push_str(&format!(
-            "  {}{cacert}\n",
-            (dialect.protocol().example)(&cluster.directory.url(*port))
-        ));
-    }
-    text.push_str("Ctrl-C stops the cluster.\n\n");
-    text
+/// Returns whether an option, a variable or a settings file decides how much the node logs.
+fn has_chosen_log_level(member: &Member, cluster: &Cluster) -> bool {
+    let setting = settings::find("log-level").expect("the setting exists");
+    let has_variable = std::env::var_os(setting.variable()).is_some_and(|level| !level.is_empty());
+    let settings_file = cluster.directory.settings_file(&member.name);
+    cluster.log_level.is_some() || has_variable || lookup::may_exist(Path::new(&settings_file))
 }
 
 /// Prints the log of a node, and stops the node on request. Returns when the node has exited.
@@ -180,16 +178,12 @@ async fn print_log(log: impl AsyncRead + Unpin, label: Label) {
     }
 }
 
-/// Prints the banner once every node accepts requests. Never returns.
-async fn print_when_ready(cluster: &Cluster, tls: Option<ClientTls>, banner: String) {
-    for member in &cluster.layout.members {
-        let node: Endpoint =
-            cluster.directory.url(member.client_port).parse().expect("the URL of a port is valid");
-        let client = Client::for_node(node.with_optional_tls(tls.clone()), READY_TIMEOUT);
+/// Returns once every node accepts requests.
+async fn all_ready(endpoints: &[Endpoint]) {
+    for endpoint in endpoints {
+        let client = Client::for_node(endpoint.clone(), READY_TIMEOUT);
         while client.send(&Call::read("/readyz")).await.is_err() {
             sleep(READY_INTERVAL).await;
         }
     }
-    output::write(banner.as_bytes()).ok();
-    std::future::pending().await
 }

@@ -3,8 +3,10 @@
 use std::io::{self, IsTerminal};
 use std::process::{Command, Output, Stdio};
 
+use super::banner;
 use super::launch::{self, Cluster};
 use super::layout::{Layout, Member};
+use super::sample::Sample;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output;
 
@@ -101,7 +103,12 @@ impl Session {
     }
 
     /// Prints how to use the tmux session. Attaches to the session if the user runs `remex dev` in a terminal.
-    pub(super) fn show(&self, cluster: &Cluster, process_ids: &[u32]) -> Result<(), Failure> {
+    pub(super) fn show(
+        &self,
+        cluster: &Cluster,
+        process_ids: &[u32],
+        sample: &Sample,
+    ) -> Result<(), Failure> {
         let mut text = format!("The cluster runs in the tmux session {}:\n", self.name);
         for (at, member) in cluster.layout.members.iter().enumerate() {
             let url = cluster.directory.url(member.client_port);
@@ -117,6 +124,7 @@ impl Session {
             self.attach(),
             self.end(),
         ));
+        text.push_str(&banner::next_commands(cluster, sample));
         output::write(text.as_bytes())?;
         if is_inside() || !io::stdin().is_terminal() || !output::is_terminal() {
             return Ok(());

@@ -23,7 +23,7 @@ const RAFT_CONTENTS: [&str; 4] = ["cluster", "data", "snapshot", "state"];
 /// # Errors
 /// Returns an error if the directory contains files that `remex dev` did not write. Then nothing is written.
 pub(super) fn write(cluster: &Cluster) -> Result<(), Failure> {
-    let Cluster { layout, directory, log_level } = cluster;
+    let Cluster { layout, directory, log_level, .. } = cluster;
     let log_level = log_level.as_deref().unwrap_or("info");
     let settings = |member: &Member| {
         let text = settings_text(member, directory, log_level);

@@ -98,6 +98,13 @@ impl<P: Parser> Setting<P> {
     }
 }
 
+impl Setting {
+    /// Returns the reason why the text is not a value of the setting.
+    pub(crate) fn check(&self, text: &str) -> Result<(), String> {
+        self.parser.check(text)
+    }
+}
+
 impl<P: Syntax + ?Sized> Setting<P> {
     /// Returns whether the option has no value on the command line.
     pub(crate) fn is_switch(&self) -> bool {

@@ -22,12 +22,13 @@ pub(super) fn plan(
     let discovery = DISCOVERY_OPTIONS.into_iter().find(|option| given.get(option).is_some());
     if let Some(option) = discovery.filter(|_| !is_member) {
         let dashes = if option == DISCOVERY_SECTION { "" } else { "--" };
-        return Err(format!(
+        return Err(given.locate(&[option], format!(
             "Remex does not support {dashes}{option} for a new member; list the members in --initial-cluster"
-        ));
+        )));
     }
     let members = members(given).filter(|entry| entry.is_ok() || !is_member);
-    let members: Vec<(&str, Url)> = members.collect::<Result<_, _>>()?;
+    let members: Result<Vec<(&str, Url)>, String> = members.collect();
+    let members = members.map_err(|why| given.locate(&["initial-cluster"], why))?;
     let listed: Vec<&Url> = members.iter().filter(|it| it.0 == name).map(|it| &it.1).collect();
     let advertised = Url::list(given, "initial-advertise-peer-urls", None)?;
     let own = advertised.first().or(listed.first().copied()).unwrap_or(listening);
@@ -35,21 +36,30 @@ pub(super) fn plan(
         None | Some("new") => false,
         Some("existing") => true,
         Some(other) => {
-            return Err(format!("--initial-cluster-state is {other}; use new or existing"));
+            return Err(given.locate(
+                &["initial-cluster-state"],
+                format!("--initial-cluster-state is {other}; use new or existing"),
+            ));
         }
     };
     let is_own =
         |url: &&Url| *url == own || url.resolve().is_some_and(|it| Some(it) == own.resolve());
     if !is_member && !members.is_empty() && !listed.iter().any(is_own) {
-        return Err(format!(
-            "--initial-cluster has no entry {name}={own}; add it, or correct --name or \
+        return Err(given.locate(
+            &["initial-cluster"],
+            format!(
+                "--initial-cluster has no entry {name}={own}; add it, or correct --name or \
              --initial-advertise-peer-urls"
+            ),
         ));
     }
     if !is_member && members.iter().any(|(_, url)| url.is_plain != listening.is_plain) {
-        return Err(format!(
-            "--initial-cluster has another scheme than {listening}; all members must use \
+        return Err(given.locate(
+            &["initial-cluster"],
+            format!(
+                "--initial-cluster has another scheme than {listening}; all members must use \
              http://, or all https://"
+            ),
         ));
     }
     if own.port != 0 {
@@ -66,9 +76,11 @@ pub(super) fn plan(
     let mut join: Vec<String> = others.map(|(_, (_, url))| url.authority()).collect();
     if join.is_empty() {
         return match is_existing && !is_member {
-            true => Err("--initial-cluster-state is existing, but --initial-cluster has no other \
-                member; use the variables that `etcdctl member add` has printed"
-                .to_owned()),
+            true => Err(given.locate(
+                &["initial-cluster-state"],
+                "--initial-cluster-state is existing, but --initial-cluster has no other \
+                member; use the variables that `etcdctl member add` has printed",
+            )),
             false => Ok(()),
         };
     }

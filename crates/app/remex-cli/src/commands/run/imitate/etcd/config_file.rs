@@ -8,6 +8,7 @@ use yaml_rust2::Yaml;
 
 use super::given::{CLIENT_NAMES, DISCOVERY_SECTION, Given};
 use super::table::Support;
+use super::yaml::Lines;
 use super::{table, yaml};
 
 const FILE_BYTES_MAX: u64 = 1024 * 1024;
@@ -36,31 +37,38 @@ const REVOCATION_SECTIONS: [(&str, &str); 2] =
 pub(super) fn read(path: &Path) -> Result<Given, String> {
     let text =
         text::read(path, FILE_BYTES_MAX).map_err(|error| format!("--config-file: {error}"))?;
-    parse(&text).map_err(|why| format!("--config-file: {}: {why}", path.display()))
+    let place = format!("--config-file: {}", path.display());
+    match parse(&text) {
+        Ok(given) => Ok(Given { file: place, ..given }),
+        Err(why) => Err(format!("{place}: {why}")),
+    }
 }
 
 fn parse(text: &str) -> Result<Given, String> {
-    let document = yaml::load(text)
+    let (document, lines) = yaml::load(text)
         .map_err(|error| format!("{error}{}", explain_syntax(text, error.marker().line())))?;
     let (mut given, mut unknown) = (Given::default(), Vec::new());
-    for (key, value) in entries(&document)? {
+    for (key, value) in entries(&document).map_err(|why| at_line(lines.of(&[]), &why))? {
+        let line = lines.of(&[&key]);
         if let Some(side) = SECTIONS.iter().position(|section| *section == key) {
-            read_section(&mut given, side, value).map_err(|why| format!("{key}: {why}"))?;
+            read_section(&mut given, side, value, &lines)?;
         } else if let Some((_, name)) = REVOCATION_SECTIONS.iter().find(|it| it.0 == key) {
-            for (field, value) in entries(value).map_err(|why| format!("{key}: {why}"))? {
+            for (field, value) in section_entries(&key, value, &lines)? {
                 if field == "crlfile" {
-                    set(&mut given, name, value)?;
+                    set(&mut given, name, value, lines.of(&[&key, &field]))?;
                 } else {
                     unknown.push(format!("{key}.{field}"));
                 }
             }
         } else if key == DISCOVERY_SECTION {
+            given.lines.insert(DISCOVERY_SECTION, line);
             given
                 .values
                 .extend(uses_discovery(value).then(|| (DISCOVERY_SECTION, "true".to_owned())));
         } else if is_misplaced(&key, value) {
             given.remarks.extend(is_set(value).then(|| describe_ignored(&key)));
-        } else if matches!(&*key, "version" | "check" | "prepare") || !set(&mut given, &key, value)?
+        } else if matches!(&*key, "version" | "check" | "prepare")
+            || !set(&mut given, &key, value, line)?
         {
             unknown.push(key);
         }
@@ -73,14 +81,23 @@ fn parse(text: &str) -> Result<Given, String> {
 }
 
 /// Reads the section at the position `side` of [`SECTIONS`].
-fn read_section(given: &mut Given, side: usize, section: &Yaml) -> Result<(), String> {
-    for (key, value) in entries(section)?.into_iter().filter(|(_, value)| is_set(value)) {
+fn read_section(
+    given: &mut Given,
+    side: usize,
+    section: &Yaml,
+    lines: &Lines,
+) -> Result<(), String> {
+    let entries = section_entries(SECTIONS[side], section, lines)?;
+    for (key, value) in entries.into_iter().filter(|(_, value)| is_set(value)) {
+        let line = lines.of(&[SECTIONS[side], &key]);
         match SECTION_KEYS.iter().find(|(known, _)| *known == key).map(|(_, names)| names[side]) {
             Some(CLIENT_NAMES) => {
-                let names = scalar(value).ok_or("the value of allowed-cn is no list")?;
+                let names = scalar(value)
+                    .ok_or_else(|| at_line(line, "the value of allowed-cn is no list"))?;
+                given.lines.insert(CLIENT_NAMES, line);
                 given.values.insert(CLIENT_NAMES, names);
             }
-            Some(name) => _ = set(given, name, value)?,
+            Some(name) => _ = set(given, name, value, line)?,
             // Remex never does this verification.
             None if key == "skip-client-san-verification" => {}
             None => given.remarks.push(describe_ignored(&format!("{key} in {}", SECTIONS[side]))),
@@ -114,6 +131,18 @@ fn describe_ignored(key: &str) -> String {
     format!("the key {key} is unknown in this place and protects nothing; etcd ignores it too")
 }
 
+fn at_line(line: usize, mistake: &str) -> String {
+    format!("line {line}: {mistake}")
+}
+
+fn section_entries<'a>(
+    name: &str,
+    section: &'a Yaml,
+    lines: &Lines,
+) -> Result<Vec<(String, &'a Yaml)>, String> {
+    entries(section).map_err(|why| at_line(lines.of(&[name]), &format!("{name}: {why}")))
+}
+
 fn entries(yaml: &Yaml) -> Result<Vec<(String, &Yaml)>, String> {
     let entries = match yaml {
         Yaml::Null => Some(Vec::new()),
@@ -126,7 +155,7 @@ fn entries(yaml: &Yaml) -> Result<Vec<(String, &Yaml)>, String> {
 }
 
 /// Stores a value. Returns false if the option is unknown.
-fn set(given: &mut Given, name: &str, value: &Yaml) -> Result<bool, String> {
+fn set(given: &mut Given, name: &str, value: &Yaml, line: usize) -> Result<bool, String> {
     let Some((name, row)) = table::find(name) else { return Ok(false) };
     // Programs that generate the file write a time as nanoseconds, and Helm gives large numbers an exponent.
     let unit = if name == "watch-progress-notify-interval" { "ns" } else { "" };
@@ -136,8 +165,9 @@ fn set(given: &mut Given, name: &str, value: &Yaml) -> Result<bool, String> {
         (Yaml::Hash(_), _) if row.support == Support::Ignored => return Ok(true),
         (Yaml::Integer(number), _) => format!("{number}{unit}"),
         (_, Some(number)) if is_numeric => format!("{number}{unit}"),
-        _ => scalar(value)
-            .ok_or_else(|| format!("the value of {name} is no text, number or list"))?,
+        _ => scalar(value).ok_or_else(|| {
+            at_line(line, &format!("the value of {name} is no text, number or list"))
+        })?,
     };
     // The parser of etcd follows YAML 1.1, which has more words for a switch.
     let text = match &*text.to_lowercase() {
@@ -145,7 +175,9 @@ fn set(given: &mut Given, name: &str, value: &Yaml) -> Result<bool, String> {
         "n" | "no" | "off" if row.kind == GoFlagKind::Switch => "false",
         _ => &text,
     };
-    given.set(name, row, text).map(|()| true)
+    given.set(name, row, text).map_err(|why| at_line(line, &why))?;
+    given.lines.insert(name, line);
+    Ok(true)
 }
 
 /// Returns a value as the command line has it.
@@ -231,7 +263,7 @@ mod tests {
             "peer-transport-security: {crl-file: a}",
             "client_transport_security: {client-cert-auth: true}",
         ] {
-            let Given { values, remarks } = parse(text).unwrap();
+            let Given { values, remarks, .. } = parse(text).unwrap();
             assert!(values.is_empty() && remarks[0].ends_with("etcd ignores it too"), "{text}");
         }
     }
@@ -248,7 +280,7 @@ mod tests {
             &format!("a:\n{}", "- ".repeat(100)),
             &format!("a: &a {}\nb: [{}]", "a".repeat(10_000), "*a, ".repeat(500)),
         ] {
-            assert!(parse(text).is_err(), "{text}");
+            assert!(parse(text).unwrap_err().contains("line "), "{text}");
         }
     }
 }

@@ -1,6 +1,7 @@
 //! The values of etcd's options.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 
 use super::table::{self, Row, Support};
 
@@ -16,12 +17,31 @@ pub(super) struct Given {
     pub(super) values: BTreeMap<&'static str, String>,
     /// Notes for the user.
     pub(super) remarks: Vec<String>,
+    /// The configuration file, as errors name it. Empty without one.
+    pub(super) file: String,
+    /// The line of each option that is from the configuration file.
+    pub(super) lines: BTreeMap<&'static str, usize>,
 }
 
 impl Given {
     pub(super) fn set(&mut self, name: &'static str, row: &Row, value: &str) -> Result<(), String> {
         self.values.insert(name, row.kind.normalize(name, value)?);
         Ok(())
+    }
+
+    /// Begins a mistake with the lines of the configuration file that have these options, if there are any.
+    pub(super) fn locate(&self, options: &[&str], mistake: impl Display) -> String {
+        let mut lines = BTreeSet::new();
+        for option in options {
+            // The table has one name for the experimental and the final form of an option.
+            let name = table::find(option).map_or(*option, |(name, _)| name);
+            lines.extend(self.lines.get(name).copied());
+        }
+        let lines: Vec<String> = lines.iter().map(|line| format!("line {line}")).collect();
+        if lines.is_empty() {
+            return mistake.to_string();
+        }
+        format!("{}: {}: {mistake}", self.file, lines.join(" and "))
     }
 
     /// Returns the given options with this kind of support, as `--name`.
@@ -38,7 +58,10 @@ impl Given {
     /// Returns an error message for each refused option.
     pub(super) fn refusals(&self) -> impl Iterator<Item = String> {
         let refused = self.options(Support::Refused);
-        refused.map(|(name, row)| format!("Remex does not support {name}. {}", row.text))
+        refused.map(|(name, row)| {
+            let refusal = format!("Remex does not support {name}. {}", row.text);
+            self.locate(&[name.trim_start_matches('-')], refusal)
+        })
     }
 
     /// Returns one note for all ignored options.

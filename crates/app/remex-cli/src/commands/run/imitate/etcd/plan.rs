@@ -49,9 +49,9 @@ pub(super) fn with_options(given: &Given, flags: &Flags) -> Result<Planned, Fail
 fn name(given: &Given) -> Result<&str, String> {
     let name = given.get("name").unwrap_or("default").trim_end_matches('\r');
     if name.len() > NAME_BYTES_MAX || name.contains(char::is_control) {
-        return Err(format!(
+        return Err(given.locate(&["name"], format!(
             "--name has more than {NAME_BYTES_MAX} bytes or a control character; choose another name"
-        ));
+        )));
     }
     Ok(name)
 }
@@ -90,7 +90,27 @@ fn of(given: &Given, name: &str, is_adopted: bool) -> Result<(Plan, EtcdSettings
     etcd.space = auto_compaction(given, &mut plan)?;
     etcd.space.quota_bytes = etcd.api.quota_bytes;
     log(given, &mut plan);
+    check_values_of_file(given, &plan)?;
     Ok((plan, etcd))
+}
+
+/// Checks the values that become settings without a check. The node would refuse them too, but does not know their lines.
+fn check_values_of_file(given: &Given, plan: &Plan) -> Result<(), String> {
+    for (option, name) in [
+        ("heartbeat-interval", "heartbeat"),
+        ("election-timeout", "election-timeout"),
+        ("log-level", "log-level"),
+        ("log-format", "log-format"),
+    ] {
+        if given.lines.contains_key(option)
+            && let Some(text) = plan.setting(name)
+            && let Some(setting) = settings::find(name)
+            && let Err(why) = setting.check(text)
+        {
+            return Err(given.locate(&[option], format!("--{option} is {text}: {why}")));
+        }
+    }
+    Ok(())
 }
 
 /// Chooses the directories for data and log. Beside the data of etcd, the node has its own folders.
@@ -127,8 +147,11 @@ fn clients(given: &Given, plan: &mut Plan, etcd: &mut EtcdSettings) -> Result<()
     if listening.is_empty() {
         listening.push("http://localhost:2379");
     }
-    let resolve = |option| resolve_clients(option, given.list(option));
-    etcd.clients = resolve_clients("listen-client-urls", listening.iter().copied())?;
+    let resolve = |option| {
+        resolve_clients(option, given.list(option)).map_err(|why| given.locate(&[option], why))
+    };
+    etcd.clients = resolve_clients("listen-client-urls", listening.iter().copied())
+        .map_err(|why| given.locate(&["listen-client-urls"], why))?;
     etcd.clients.extend(resolve("listen-client-http-urls")?);
     etcd.monitoring = resolve("listen-metrics-urls")?;
     let encrypted = etcd.monitoring.iter().filter(|url| !url.is_plain);
@@ -143,7 +166,8 @@ fn clients(given: &Given, plan: &mut Plan, etcd: &mut EtcdSettings) -> Result<()
     let (sockets, others): (Vec<&str>, Vec<&str>) =
         texts.iter().partition(|text| urls::socket(text).is_some());
     let urls = others.iter().map(|text| Url::parse("advertise-client-urls", text));
-    let urls: Vec<Url> = urls.collect::<Result<_, _>>()?;
+    let urls: Result<Vec<Url>, String> = urls.collect();
+    let urls = urls.map_err(|why| given.locate(&["advertise-client-urls"], why))?;
     match urls.first().filter(|url| url.port != 0 && others.first() == texts.first()) {
         Some(url) => _ = plan.set("advertise", url.reachable().to_string()),
         None => etcd.advertised_socket = sockets.first().map(|url| (*url).to_owned()),
@@ -163,9 +187,12 @@ fn clients(given: &Given, plan: &mut Plan, etcd: &mut EtcdSettings) -> Result<()
 fn peers(given: &Given, plan: &mut Plan, etcd: &mut EtcdSettings) -> Result<Url, String> {
     let mut urls = Url::list(given, "listen-peer-urls", Some("http://localhost:2380"))?;
     if urls.iter().any(|url| url.is_plain != urls[0].is_plain) {
-        return Err("--listen-peer-urls mixes http:// and https://; use one of them".to_owned());
+        return Err(given.locate(
+            &["listen-peer-urls"],
+            "--listen-peer-urls mixes http:// and https://; use one of them",
+        ));
     }
-    etcd.peers = resolve_all(&urls)?;
+    etcd.peers = resolve_all(&urls).map_err(|why| given.locate(&["listen-peer-urls"], why))?;
     etcd.peer_tls = tls::of(given, Side::Peer, &etcd.peers, &mut plan.remarks)?;
     plan.set("peer-listen", etcd.peers[0].address.to_string());
     Ok(urls.swap_remove(0))
@@ -200,7 +227,9 @@ fn limits(given: &Given, plan: &mut Plan) {
 }
 
 fn api(given: &Given) -> Result<remex_etcd::Options, String> {
-    let time = |option: &str, text| duration(text).map_err(|why| format!("--{option}: {why}"));
+    let time = |option: &str, text| {
+        duration(text).map_err(|why| given.locate(&[option], format!("--{option}: {why}")))
+    };
     let mut api = remex_etcd::Options::default();
     let option = "watch-progress-notify-interval";
     let interval = given.get(option).map(|text| time(option, text)).transpose()?;
@@ -217,7 +246,9 @@ fn api(given: &Given) -> Result<remex_etcd::Options, String> {
             let ttl = token.find_map(|part| part.strip_prefix("ttl="));
             ttl.map(|text| time("auth-token", text)).transpose()?
         }
-        Some(_) => return Err("--auth-token must begin with simple or jwt".to_owned()),
+        Some(_) => {
+            return Err(given.locate(&["auth-token"], "--auth-token must begin with simple or jwt"));
+        }
     };
     let ttl = ttl.filter(|ttl| !ttl.is_zero()).unwrap_or(api.token_ttl);
     api.token_ttl = ttl.min(Duration::from_secs(u32::MAX.into()));
@@ -230,9 +261,11 @@ fn api(given: &Given) -> Result<remex_etcd::Options, String> {
 }
 
 fn auto_compaction(given: &Given, plan: &mut Plan) -> Result<SpaceOptions, String> {
-    let text = given.get("auto-compaction-retention").unwrap_or("0");
-    let time =
-        |text: &str| duration(text).map_err(|why| format!("--auto-compaction-retention: {why}"));
+    let option = "auto-compaction-retention";
+    let text = given.get(option).unwrap_or("0");
+    let time = |text: &str| {
+        duration(text).map_err(|why| given.locate(&[option], format!("--{option}: {why}")))
+    };
     let mut space = SpaceOptions::default();
     match (given.get("auto-compaction-mode").unwrap_or("periodic"), text.parse::<u64>()) {
         ("periodic" | "revision", Ok(0)) => {}
@@ -246,7 +279,10 @@ fn auto_compaction(given: &Given, plan: &mut Plan) -> Result<SpaceOptions, Strin
             "Remex ignores --auto-compaction-retention {text}; the mode revision needs a number"
         )),
         (other, _) => {
-            return Err(format!("--auto-compaction-mode is {other}; use periodic or revision"));
+            return Err(given.locate(
+                &["auto-compaction-mode"],
+                format!("--auto-compaction-mode is {other}; use periodic or revision"),
+            ));
         }
     }
     Ok(space)

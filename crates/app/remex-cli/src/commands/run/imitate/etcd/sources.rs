@@ -23,7 +23,7 @@ impl Given {
                 "'{word}' is not a valid flag; a switch is written as --NAME=false"
             ));
         }
-        let mut given = Self { values, remarks: Vec::new() };
+        let mut given = Self { values, ..Self::default() };
         if given.is_on("version") {
             return Ok(given);
         }

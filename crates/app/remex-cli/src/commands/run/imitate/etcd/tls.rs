@@ -49,9 +49,13 @@ pub(super) fn of(
         (Some(cert), Some(key)) => Some((cert, key)),
         (None, None) if is_auto => None,
         _ => {
-            return Err(format!(
+            let urls_option = match side {
+                Side::Client => "listen-client-urls",
+                Side::Peer => "listen-peer-urls",
+            };
+            return Err(given.locate(&[urls_option], format!(
                 "a URL with TLS needs --{prefix}cert-file and --{prefix}key-file, or --{prefix}auto-tls"
-            ));
+            )));
         }
     };
     let mut rules = ForeignRules::default();
@@ -62,16 +66,16 @@ pub(super) fn of(
     let is_restricted = !(rules.allowed_hosts.is_empty() && rules.allowed_names.is_empty());
     let verifies_peers = side == Side::Peer && identity.is_some();
     if trusted.is_none() && (authenticates || is_restricted || verifies_peers) {
-        return Err(format!(
+        return Err(given.locate(&[&format!("{prefix}client-cert-auth"), &format!("{prefix}cert-file"), names, hosts], format!(
             "the certificates of others cannot be verified without a CA; add --{prefix}trusted-ca-file"
-        ));
+        )));
     }
     if side == Side::Peer && identity.is_none() && trusted.is_some() {
-        return Err(
+        return Err(given.locate(
+            &["peer-auto-tls", "peer-trusted-ca-file"],
             "no CA has signed the certificates of --peer-auto-tls; use --peer-cert-file and \
-            --peer-key-file, or leave --peer-trusted-ca-file out"
-                .to_owned(),
-        );
+            --peer-key-file, or leave --peer-trusted-ca-file out",
+        ));
     }
     if identity.is_none() && trusted.is_some() {
         remarks.push(
@@ -97,7 +101,10 @@ fn read_client_identity(given: &Given) -> Result<Option<(PathBuf, PathBuf)>, Str
     match (given.get("peer-client-cert-file"), given.get("peer-client-key-file")) {
         (Some(cert), Some(key)) => Ok(Some((cert.into(), key.into()))),
         (None, None) => Ok(None),
-        _ => Err("--peer-client-cert-file and --peer-client-key-file need each other".to_owned()),
+        _ => Err(given.locate(
+            &["peer-client-cert-file", "peer-client-key-file"],
+            "--peer-client-cert-file and --peer-client-key-file need each other",
+        )),
     }
 }
 
@@ -111,14 +118,17 @@ fn read_protocols(
         None => Ok(None),
         Some("TLS1.2") => Ok(Some(false)),
         Some("TLS1.3") => Ok(Some(true)),
-        Some(other) => Err(format!("--{name} is {other}; use TLS1.2 or TLS1.3")),
+        Some(other) => {
+            Err(given.locate(&[name], format!("--{name} is {other}; use TLS1.2 or TLS1.3")))
+        }
     };
     rules.requires_tls13 = is_tls13("tls-min-version")? == Some(true);
     rules.refuses_tls13 = is_tls13("tls-max-version")? == Some(false);
     if rules.requires_tls13 && rules.refuses_tls13 {
-        return Err(
-            "--tls-min-version is above --tls-max-version; leave one of them out".to_owned()
-        );
+        return Err(given.locate(
+            &["tls-min-version", "tls-max-version"],
+            "--tls-min-version is above --tls-max-version; leave one of them out",
+        ));
     }
     rules.cipher_suites = given.list("cipher-suites").map(str::to_owned).collect();
     let missing = rules.unsupported_cipher_suites().join(", ");

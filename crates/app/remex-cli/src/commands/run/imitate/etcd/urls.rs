@@ -43,7 +43,8 @@ impl Url {
     ) -> Result<Vec<Self>, String> {
         let texts: Vec<&str> = given.list(option).collect();
         let default = default.filter(|_| texts.is_empty());
-        texts.into_iter().chain(default).map(|text| Self::parse(option, text)).collect()
+        let parse = |text| Self::parse(option, text).map_err(|why| given.locate(&[option], why));
+        texts.into_iter().chain(default).map(parse).collect()
     }
 
     pub(super) fn authority(&self) -> String {

@@ -31,6 +31,8 @@ const VERBS: &[(&str, &[&str], &str)] = &[
     ("", &["verify"], "snapshot verify"),
     ("", &["restore"], "snapshot restore"),
     ("", &["benchmark"], "bench"),
+    ("kube", &["history", "changes"], "log"),
+    ("kube", &["revert", "rollback", "restore"], "undo"),
     ("cluster", &["member", "nodes"], "members"),
     ("cluster", &["join", "invite"], "add"),
     ("cluster", &["delete", "del", "rm"], "remove"),
@@ -41,6 +43,20 @@ const VERBS: &[(&str, &[&str], &str)] = &[
     ("backup", &["save", "now", "run", "take"], "create"),
     ("backup", &["status", "show", "enable", "disable"], "schedule"),
     ("backup", &["check", "test"], "verify"),
+];
+
+/// Words that mean one command for keys and another for Kubernetes, and the hint that names both.
+const VERBS_OF_BOTH: &[(&[&str], &str)] = &[
+    (
+        &["undo", "rollback"],
+        "for keys, run: remex revert KEY --to REVISION; for Kubernetes, run: remex kube undo --help; \
+         to find the revision, run: remex history KEY",
+    ),
+    (
+        &["log", "logs", "changes"],
+        "for the changes of keys, run: remex history KEY; for Kubernetes, run: remex kube log; to undo \
+         a change, run: remex revert --help",
+    ),
 ];
 
 /// Options of other programs, and the equivalent options of Remex. An option is suggested only if the
@@ -78,7 +94,7 @@ pub(crate) fn lines(error: &Error, args: &[OsString]) -> [String; 2] {
     let (words, command) = typed_command(&cli, args);
     let habit = match error.kind() {
         ErrorKind::InvalidSubcommand => text(error, ContextKind::InvalidSubcommand)
-            .and_then(|word| etcdctl::command_hint(word, args)),
+            .and_then(|word| command_hint(word, words.len() == 1, args)),
         ErrorKind::UnknownArgument => text(error, ContextKind::InvalidArg)
             .and_then(|option| etcdctl::option_hint(command.get_name(), option)),
         _ => None,
@@ -100,6 +116,14 @@ pub(crate) fn lines(error: &Error, args: &[OsString]) -> [String; 2] {
         (None, None) => format!("run: {} --help", words.join(" ")),
     };
     [message.join(" "), format!("hint: {hint}")]
+}
+
+/// Returns the hint for a word that is not a command. `is_first` says that no command precedes it.
+fn command_hint(word: &str, is_first: bool, args: &[OsString]) -> Option<&'static str> {
+    match VERBS_OF_BOTH.iter().find(|(verbs, _)| verbs.contains(&word)) {
+        Some((_, hint)) if is_first => Some(hint),
+        _ => etcdctl::command_hint(word, args),
+    }
 }
 
 fn text(error: &Error, kind: ContextKind) -> Option<&str> {

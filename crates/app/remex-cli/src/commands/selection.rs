@@ -2,10 +2,12 @@
 //!
 //! `--prefix P` has a value. As in `etcdctl`, the option can also stand alone, and then makes KEY a prefix.
 
+use remex_client::{List, Page};
 use remex_ops::side_effects::ends_within_name;
 
 use super::warnings;
 use crate::options::Globals;
+use crate::session::Session;
 use crate::terminal::exit::Failure;
 use crate::terminal::shell;
 
@@ -51,8 +53,35 @@ pub(super) fn resolve(
 
 /// Returns the command that `command` starts, such as `del --prefix`, for a key that looks like a directory or a
 /// pattern.
-pub(super) fn command_for_prefix(key: &str, command: &str, globals: &Globals) -> Option<String> {
+fn command_for_prefix(key: &str, command: &str, globals: &Globals) -> Option<String> {
     Some(globals.suggest(&format!("{command} {}", shell::quoted(meant_prefix(key)?))))
+}
+
+/// Like [`command_for_prefix`], for a key that does not exist. It also finds a folder without its slash, such as `app/dev`.
+pub(super) async fn command_for_folder(
+    key: &str,
+    command: &str,
+    session: &Session<'_>,
+) -> Option<String> {
+    let globals = session.globals;
+    if let Some(command) = command_for_prefix(key, command, globals) {
+        return Some(command);
+    }
+    let folder = format!("{key}/");
+    let list = List {
+        limit: Some(1),
+        keys_only: true,
+        without_count: true,
+        consistency: globals.consistency,
+        ..List::default()
+    };
+    // The user may lack the permission for the folder. The command is only advice, so an error just omits it.
+    let response = session.send(&list.call(&folder)).await.ok()?;
+    let page: Page = response.json().ok()?;
+    if page.items.is_empty() {
+        return None;
+    }
+    command_for_prefix(&folder, command, globals)
 }
 
 /// Prints a note if the key of a permission looks like a directory or a pattern.

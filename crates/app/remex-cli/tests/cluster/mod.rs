@@ -26,6 +26,7 @@ mod events;
 mod exact_values;
 mod export;
 pub(crate) mod file_modes;
+mod first_mistakes;
 mod first_start;
 mod forget;
 mod free_space;

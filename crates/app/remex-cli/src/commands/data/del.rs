@@ -73,7 +73,7 @@ impl Del {
             _ => output::line(&format!("deleted {deleted}"))?,
         }
         if deleted == 0 {
-            note_no_keys(&selection, globals);
+            note_no_keys(&selection, &session).await;
         }
         Ok(())
     }
@@ -93,7 +93,7 @@ async fn preview(
         Selection::Key(key) => {
             let answer = dry_run::ask(session, delete.call(key)?, Failure::from).await?;
             if answer.fields["deleted"] == 0 {
-                note_no_keys(selection, session.globals);
+                note_no_keys(selection, session).await;
             }
             answer.print(session.globals, &["deleted"])
         }
@@ -101,10 +101,12 @@ async fn preview(
 }
 
 /// Prints a note if the user has probably meant other keys.
-fn note_no_keys(selection: &Selection, globals: &Globals) {
+async fn note_no_keys(selection: &Selection, session: &Session<'_>) {
+    let globals = session.globals;
     match selection {
         Selection::Key(key) => {
-            if let Some(command) = selection::command_for_prefix(key, "del --prefix", globals) {
+            if let Some(command) = selection::command_for_folder(key, "del --prefix", session).await
+            {
                 globals.note(&format!(
                     "there is no key with this name; to delete all keys under it: {command}"
                 ));

@@ -117,7 +117,7 @@ impl Get {
 
     async fn hint_for_missing(&self, key: &str, session: &Session<'_>) -> Option<String> {
         let globals = session.globals;
-        if let Some(command) = selection::command_for_prefix(key, "ls", globals) {
+        if let Some(command) = selection::command_for_folder(key, "ls", session).await {
             return Some(format!("list the keys under it: {command}"));
         }
         let command = globals.suggest(&format!("history {}", shell::quoted(key)));

@@ -96,7 +96,7 @@ impl History {
             count += page.items.len();
             let is_last = page.next.is_none() || count >= limit;
             if count == 0 && is_last && is_whole && !subject.is_prefix {
-                return Err(subject.unknown("history", page.end.as_ref(), globals));
+                return Err(subject.unknown("history", page.end.as_ref(), &session).await);
             }
             match &mut view {
                 View::Json(_) if count == 0 && !is_last => {}

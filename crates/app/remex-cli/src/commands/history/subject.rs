@@ -86,7 +86,7 @@ impl Subject {
             let changes: HistoryPage = session.send(&history.call()).await?.json()?;
             is_known = !changes.items.is_empty();
             if !is_known && changes.next.is_none() {
-                return Err(self.unknown(name, changes.end.as_ref(), session.globals));
+                return Err(self.unknown(name, changes.end.as_ref(), session).await);
             }
             history.cursor = changes.next;
         }
@@ -94,20 +94,20 @@ impl Subject {
     }
 
     /// Returns the failure of the command `name` for a key that does not exist and has no stored change.
-    pub(super) fn unknown(
+    pub(super) async fn unknown(
         &self,
         name: &str,
         end: Option<&HistoryEnd>,
-        globals: &Globals,
+        session: &Session<'_>,
     ) -> Failure {
         let past = end.map_or("and has no history".to_owned(), |end| {
             format!("and has no stored change; {}", report::describe_end(end))
         });
         let message = format!("the key `{}` does not exist, {past}", self.text);
         let for_prefix = format!("{name} --prefix");
-        let hint = match selection::command_for_prefix(&self.text, &for_prefix, globals) {
+        let hint = match selection::command_for_folder(&self.text, &for_prefix, session).await {
             Some(command) => format!("for the keys under it: {command}"),
-            None => format!("list the keys: {}", globals.suggest("ls")),
+            None => format!("list the keys: {}", session.globals.suggest("ls")),
         };
         Failure::new(Exit::NotFound, message).hint(hint)
     }

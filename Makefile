@@ -65,7 +65,7 @@ setup-local-cluster: ## Write the files of three nodes to local-cluster, and pri
 
 run-local-cluster: ## Run three nodes on this machine, with their data in local-cluster
 	@test -e $(CLUSTER_DIR)/cluster.json || \
-		$(REMEX) dev $(LOCAL_CLUSTER) --write $(CLUSTER_DIR) --as raft > /dev/null
+		$(REMEX) dev $(LOCAL_CLUSTER) --write $(CLUSTER_DIR) --as raft --quiet > /dev/null
 	$(REMEX) dev --keep $(CLUSTER_DIR) $(USE_TMUX) $(FLAGS)
 	@$(if $(USE_TMUX),test -t 1 || $(REMEX) health --wait -e $(LOCAL_URLS))
 

@@ -6,10 +6,14 @@ import { count } from './format.js';
 import { findMarks } from './marks.js';
 import { createPainter, guessLanguage } from './syntax.js';
 import { badge, button, keyLink } from './ui.js';
+import { oldValue } from './unchanged.js';
 
 /** @import {Child} from './dom.js' */
 /** @import {Language} from './syntax.js' */
+/** @import {ReadOld} from './unchanged.js' */
 /** @import {Difference, Hunk, ObjectDifference} from './wire.js' */
+
+/** @typedef {{oldNumber: number, newNumber: number, size: number}} Gap Unchanged lines. Their number is `Infinity` at the end of the text. */
 
 /** @type {Record<string, string>} */
 export const TONES = {
@@ -21,6 +25,10 @@ export const TONES = {
 
 /** A longer difference is cut until the user asks for all of it. */
 const SHOWN_LINES_MAX = 100;
+/** One click shows at most this many unchanged lines. */
+const EXPANDED_LINES_MAX = 1000;
+/** The number of unchanged lines that the node sends around a change. */
+const CONTEXT_LINES = 3;
 const TRUNCATED = 'The difference is too long to show all of it.';
 
 /** @type {(text: string) => HTMLElement} */
@@ -63,22 +71,66 @@ function countLines(hunks, signs) {
 }
 
 /**
- * @param {Hunk[]} hunks
+ * Returns a button that replaces itself with the unchanged lines that it stands for.
+ * @param {Gap} gap
  * @param {Language} language
+ * @param {ReadOld} readOld
  * @returns {HTMLElement}
  */
-function showHunks(hunks, language) {
+function showGap({ oldNumber, newNumber, size }, language, readOld) {
+  const label = size === Infinity ? 'Show the lines below' : `Show ${count(size, 'unchanged line')}`;
+  const element = button(label, async () => {
+    const text = await readOld();
+    const hidden = text.replace(/\r?\n$/, '').split(/\r?\n/).slice(oldNumber - 1, oldNumber - 1 + size);
+    const shown = hidden.slice(0, EXPANDED_LINES_MAX);
+    const paint = createPainter(language);
+    const rows = shown.map((line, index) => showLine(' ', [oldNumber + index, newNumber + index], paint(line)));
+    const rest = { oldNumber: oldNumber + shown.length, newNumber: newNumber + shown.length, size: hidden.length - shown.length };
+    if (rest.size > 0) rows.push(showGap(rest, language, async () => text));
+    if (hidden.length === 0) rows.push(remark('There are no further lines.'));
+    element.replaceWith(...rows);
+  }, { class: 'skipped' });
+  return element;
+}
+
+/**
+ * Returns whether unchanged lines can follow a hunk. The node ends it after a fixed number of them.
+ * @param {Hunk} hunk
+ * @returns {boolean}
+ */
+function mayContinue({ lines }) {
+  return lines.slice(-CONTEXT_LINES).every((line) => line.startsWith(' '));
+}
+
+/**
+ * @param {Hunk[]} hunks
+ * @param {boolean} isTruncated
+ * @param {Language} language
+ * @param {ReadOld} readOld
+ * @returns {HTMLElement}
+ */
+function showHunks(hunks, isTruncated, language, readOld) {
   const element = h('div');
   /** @type {(linesMax: number) => HTMLElement} */
   const draw = (linesMax) => {
-    let [left, nextNumber] = [linesMax, 1];
-    const rows = hunks.map((hunk) => {
-      const skipped = hunk.old_start - nextNumber;
-      const shown = left > 0 && [skipped > 0 && h('div', { class: 'skipped' }, count(skipped, 'unchanged line')), ...showHunk(hunk, language, left)];
-      [left, nextNumber] = [left - hunk.lines.length, hunk.old_start + countLines([hunk], ' -')];
-      return shown;
-    });
-    return fill(element, rows, left < 0 && button(`Show ${count(-left, 'more line')}`, () => draw(Infinity), { class: 'more' }));
+    const rows = [];
+    let left = linesMax;
+    let next = { oldNumber: 1, newNumber: 1 };
+    for (const hunk of hunks) {
+      const size = hunk.old_start - next.oldNumber;
+      if (left > 0 && size > 0) rows.push(showGap({ ...next, size }, language, readOld));
+      if (left > 0) rows.push(showHunk(hunk, language, left));
+      left -= hunk.lines.length;
+      next = { oldNumber: hunk.old_start + countLines([hunk], ' -'), newNumber: hunk.new_start + countLines([hunk], ' +') };
+    }
+    const last = hunks.at(-1);
+    if (left < 0) {
+      rows.push(button(`Show ${count(-left, 'more line')}`, () => draw(Infinity), { class: 'more' }));
+    } else if (!isTruncated && last && mayContinue(last)) {
+      // After a truncated difference, the remaining lines may have changed too.
+      rows.push(showGap({ ...next, size: Infinity }, language, readOld));
+    }
+    return fill(element, rows);
   };
   return draw(SHOWN_LINES_MAX);
 }
@@ -98,11 +150,12 @@ function showPaths(paths) {
 
 /**
  * @param {ObjectDifference} difference
+ * @param {ReadOld} readOld
  * @returns {Child}
  */
-export function showObjectLines({ hunks = [], summary, masked, truncated }) {
+export function showObjectLines({ hunks = [], summary, masked, truncated }, readOld) {
   return [
-    hunks.length > 0 ? showHunks(hunks, 'yaml') : remark(summary),
+    hunks.length > 0 ? showHunks(hunks, truncated, 'yaml', readOld) : remark(summary),
     masked && remark('The values of this Secret are masked.'),
     truncated && remark(TRUNCATED),
   ];
@@ -110,15 +163,16 @@ export function showObjectLines({ hunks = [], summary, masked, truncated }) {
 
 /**
  * @param {Difference} difference
+ * @param {ReadOld} readOld
  * @returns {Child}
  */
-function showLines({ key, kind, hunks = [], paths = [], summary, notes = [], truncated, ...sides }) {
+function showLines({ key, kind, hunks = [], paths = [], summary, notes = [], truncated, ...sides }, readOld) {
   const digest = (/** @type {string} */ sign, /** @type {Difference['old']} */ side) =>
     side && showLine(sign, [], `${count(side.bytes, 'byte')}, SHA-256 ${side.sha256}`);
   if (kind === 'bytes') return [digest('-', sides.old), digest('+', sides.new), notes.map(remark)];
   if (hunks.length + paths.length === 0) return remark(summary);
   const language = kind === 'json' ? kind : guessLanguage(fromWire(key), hunks.flatMap((it) => it.lines).map((line) => line.slice(1)));
-  return [hunks.length > 0 ? showHunks(hunks, language) : showPaths(paths), notes.map(remark), truncated && remark(TRUNCATED)];
+  return [hunks.length > 0 ? showHunks(hunks, truncated, language, readOld) : showPaths(paths), notes.map(remark), truncated && remark(TRUNCATED)];
 }
 
 /**
@@ -137,12 +191,14 @@ export function showHead(name, change, { hunks = [], truncated }, actions) {
 
 /**
  * @param {Difference} difference of a request with the parameter `lines`
+ * @param {number} oldRevision at which the key has the old value
  * @param {{hasKey?: boolean, actions?: Child}} [options]
  * @returns {HTMLElement}
  */
-export function showDifference(difference, { hasKey = true, actions } = {}) {
+export function showDifference(difference, oldRevision, { hasKey = true, actions } = {}) {
   const { key, change, object } = difference;
+  const readOld = oldValue(difference, oldRevision);
   return h('div', { class: 'difference' },
     hasKey && showHead(keyLink(fromWire(key)), change, object ?? difference, actions),
-    object ? showObjectLines(object) : showLines(difference));
+    object ? showObjectLines(object, readOld) : showLines(difference, readOld));
 }

@@ -24,7 +24,7 @@
 /** @typedef {{from: number, to: number, items: Difference[], next: string | null}} Comparison */
 /** @typedef {{to: number, revision: number, count: number, changes: Difference[], truncated: boolean, warnings: string[]}} Reverted */
 /** @typedef {ValueFields & {type: string, key: WireKey, revision: number, time?: string | null, user?: string | null, diff?: Difference}} Change */
-/** @typedef {{items: Change[], next: string | null, end: {detail: string, hint?: string} | null}} HistoryPage */
+/** @typedef {{revision: number, items: Change[], next: string | null, end: {detail: string, hint?: string} | null}} HistoryPage */
 /** @typedef {{from: WireKey, to: WireKey, replaces: boolean}} TransferredKey */
 /** @typedef {{revision: number, count: number, replaced: number, keys: TransferredKey[], warnings?: string[]}} Transferred */
 
@@ -36,7 +36,7 @@
 /** @typedef {{next: string | null, end: HistoryPage['end'], notes: string[]}} KubePage */
 /** @typedef {KubePage & {items: LogEntry[]}} KubeLog */
 /** @typedef {KubePage & {from: number, to: number, items: ObjectChange[]}} KubeComparison */
-/** @typedef {ObjectId & {action: string, object: string, reason?: string, diff?: ObjectDifference}} UndoneObject */
+/** @typedef {ObjectId & {action: string, key: WireKey, object: string, reason?: string, diff?: ObjectDifference}} UndoneObject */
 /**
  * @typedef {object} Undone
  * @property {number} to

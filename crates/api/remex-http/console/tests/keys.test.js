@@ -176,7 +176,10 @@ test('history compares any two revisions, and a revert applies only what its pre
   assert.deepEqual(await changedLines(page), ['-2 "n": [1]', '+2 "n": [2]', '+1 new']);
 
   const dialog = page.getByRole('dialog');
+  const reason = `Revision ${first} is the last change of these keys up to revision ${unrelated}`;
+  await sees(page.locator('main'), reason);
   await click(page, `Revert undo/ to revision ${first}`);
+  await sees(dialog, reason);
   assert.deepEqual(await changedLines(dialog), ['-2 "n": [2]', '+2 "n": [1]', '-1 new']);
   await assertAccessible(page);
   await cluster.put('undo/c', 'meanwhile');
@@ -204,6 +207,33 @@ test('a difference has the full width, line numbers, marks and the colors of YAM
   await sees(page.locator('.syntax-name'), /paused\nimage\nsize\nscript$/);
   const [difference, main] = await Promise.all(['.difference', 'main'].map((it) => page.locator(it).boundingBox()));
   assert.ok(difference.width > 0.95 * main.width);
+});
+
+test('unchanged lines of text and of JSON can be expanded', async (t) => {
+  const numbers = (changed) => Array.from({ length: 30 }, (_, index) => (index === 10 || index === 20 ? changed : `item ${index + 1}`));
+  for (const [key, format, length] of [['gaps/text', (list) => `${list.join('\r\n')}\r\n`, 30], ['gaps/json', (list) => list, 32]]) {
+    await cluster.put(key, format(numbers('old')));
+    await cluster.put(key, format(numbers('new').toSpliced(10, 0, 'added')));
+    await cluster.put('gaps/other', key);
+    const { page } = await openView(t, `history?key=${key}`);
+    await sees(page.locator('.skipped'), /unchanged lines\n.*unchanged lines\nShow the lines below/);
+    await assertAccessible(page);
+    for (let left = 3; left > 0; left -= 1) {
+      await page.locator('.skipped').first().click();
+      await until('the lines', async () => await page.locator('.skipped').count() === left - 1);
+    }
+    const newSide = await page.locator('.line:not(del)').evaluateAll((lines) => lines.map((it) => [it.children[1].dataset.number, it.textContent]));
+    assert.deepEqual(newSide.map(([number]) => Number(number)), Array.from({ length: length + 1 }, (_, index) => index + 1));
+    assert.deepEqual(newSide.flatMap(([, text]) => text.match(/[a-z][^"]*/) ?? []), numbers('new').toSpliced(10, 0, 'added'));
+  }
+});
+
+test('the live list begins with the last changes, and repeats none', async (t) => {
+  await cluster.put('recent/a', '1');
+  const { page } = await openView(t, 'live?prefix=recent/');
+  await sees(page.locator('.changes tbody .key'), 'recent/a');
+  await cluster.put('recent/b', '1');
+  await sees(page.locator('.changes tbody .key'), /^recent\/b\nrecent\/a$/);
 });
 
 test('a long difference is cut until the user asks, and JSON with too many lines shows its paths', async (t) => {

@@ -21,6 +21,17 @@ async function readReplicas(namespace) {
   return items[0]?.object.spec.replicas;
 }
 
+/** Expands the lines around the change of a Deployment, which must not add its status. */
+async function assertExpands(place) {
+  for (let left = await place.locator('.skipped').count(); left > 0; left -= 1) {
+    await place.locator('.skipped').first().click();
+    await until('the lines', async () => await place.locator('.skipped').count() < left);
+  }
+  const lines = await place.locator('.line:not(ins) code').allTextContents();
+  assert.match(lines.join('\n'), /^apiVersion: apps\/v1\n[^]*image: shop:1.4.2/);
+  assert.doesNotMatch(lines.join('\n'), /status/);
+}
+
 test('the log filters, hides the status, and undoes one object', async (t) => {
   const scaled = await addNamespace(cluster, 'shop');
   await addNamespace(cluster, 'other');
@@ -34,11 +45,13 @@ test('the log filters, hides the status, and undoes one object', async (t) => {
   await click(page, 'Show');
   assert.match((await changedLines(page)).join('\n'), /^-(\d+) replicas: \[2\]\n\+\1 replicas: \[3\]$/);
   assert.equal(await entries.count(), 2);
+  await assertExpands(page);
 
   await click(page, `Undo this object to before revision ${scaled}`);
   const dialog = page.getByRole('dialog');
   await sees(dialog, /RBAC.*spec.replicas: 3 → 2/);
   await changedLines(dialog);
+  await assertExpands(dialog);
   await assertAccessible(page);
   await click(dialog, 'Undo 1 object');
   await click(dialog, 'Close');

@@ -3,7 +3,7 @@
 import { call, get } from '../api.js';
 import { forThisNode } from '../cluster.js';
 import { h, refresh } from '../dom.js';
-import { count, duration, size, time } from '../format.js';
+import { count, size, spellSetting, time } from '../format.js';
 import { badge, button, card, command, notice, problem, table } from '../ui.js';
 
 /** @import {Child} from '../dom.js' */
@@ -53,7 +53,7 @@ function showSchedule(schedule) {
   const { to, every_ms: everyMs, at, keep, keep_daily: days, keep_weekly: weeks, state, next, last_success: success } = schedule;
   const periods = [days > 0 && count(days, 'day'), weeks > 0 && count(weeks, 'week')].filter(Boolean).join(' and ');
   return [
-    h('p', {}, badge(state, TONES[state]), ` Every ${duration(everyMs)}`, at && ` at ${at.replace('Z', ' UTC')}`, ' to ', h('code', {}, to),
+    h('p', {}, badge(state, TONES[state]), ` Every ${spellSetting(`${everyMs}ms`).replace(/^1 (?=\w+$)/, '')}`, at && ` at ${at.replace('Z', ' UTC')}`, ' to ', h('code', {}, to),
       to.startsWith('/') && ' on the machine of the leader', `, keeping ${count(keep, 'backup')}`, periods && `, plus the last one of ${periods}`, '.'),
     state === 'unreachable' && notice('warn', `The last backup is on the machine of ${success?.member}, which is down or removed. `,
       'Back up now, unless the machines share this directory.'),

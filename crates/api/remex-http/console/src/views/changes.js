@@ -1,20 +1,22 @@
 // The live list of changes. It keeps only the newest ones and draws a few times per second, whatever the rate of writes.
 
-import { follow, hasStatus, repeat } from '../api.js';
+import { follow, get, hasStatus, repeat } from '../api.js';
 import { encodeQuery, fromText, fromWire, toText } from '../bytes.js';
 import { TONES } from '../difference.js';
 import { fill, h, refresh } from '../dom.js';
 import { count, time } from '../format.js';
 import { field, form, input } from '../forms.js';
 import { go, link } from '../route.js';
-import { permitted, readable } from '../session.js';
+import { may, permitted, readable } from '../session.js';
 import { badge, button, card, empty, heading, keyLink, problem, row, table } from '../ui.js';
 import { preview } from '../value.js';
 
 /** @import {View} from '../route.js' */
-/** @import {Change} from '../wire.js' */
+/** @import {Change, HistoryPage} from '../wire.js' */
 
 const ROWS_MAX = 100;
+/** The list begins with this many changes from the history. */
+const EARLIER_ROWS = 20;
 const DRAW_INTERVAL_MS = 250;
 const COLUMNS = ['Revision', 'Time', 'Change', 'Key', 'Value'];
 
@@ -64,13 +66,26 @@ export function changes(main, params, signal) {
   /** @type {number | null} The last revision that has arrived completely. */
   let position = null;
 
+  const enqueue = (/** @type {Change} */ change) => {
+    const { type, key, revision } = change;
+    pending.push({ type, key, revision, time: change.time ?? new Date().toISOString(), value: type === 'put' ? preview(change) : '' });
+  };
+
+  const loadEarlier = async () => {
+    // The history cannot select only the permitted parts of a prefix.
+    if (!may('read', { prefix })) return;
+    const page = /** @type {HistoryPage} */ (await get('/v1/history', { prefix, limit: EARLIER_ROWS }, signal));
+    page.items.filter((change) => matches(change, filter)).reverse().forEach(enqueue);
+    position = page.revision;
+    draw();
+  };
+
   const receive = (/** @type {Change & {more?: boolean}} */ event) => {
     if (event.type === 'compacted') position = null;
     else if (event.type !== 'goodbye' && !event.more) position = event.revision;
     if (event.type === 'sync') fill(state);
     if (event.key === undefined || !matches(event, filter)) return;
-    const { type, key, revision } = event;
-    pending.push({ type, key, revision, time: event.time ?? new Date().toISOString(), value: type === 'put' ? preview(event) : '' });
+    enqueue(event);
     if (pending.length >= 2 * ROWS_MAX) pending = pending.slice(-ROWS_MAX);
     [total, unseen] = [total + 1, unseen + 1];
   };
@@ -99,10 +114,12 @@ export function changes(main, params, signal) {
   list.addEventListener('focusin', () => setPaused(true));
 
   const path = () => `/v1/watch?${[...ranges, 'heartbeat=2s', ...(position === null ? [] : [`from=${position + 1}`])].join('&')}`;
-  void repeat(signal, () => follow(path(), signal, receive), (error) => {
+  const watch = () => repeat(signal, () => follow(path(), signal, receive), (error) => {
     if (hasStatus(error, 410)) position = null;
     else if (error instanceof Error && 'status' in error) refresh(state, problem(error));
   });
+  // If the history cannot be read, the watch either works or shows the cause.
+  void loadEarlier().then(watch, watch);
 
   const prefixInput = input({ value: toText(prefix), placeholder: 'all keys', class: 'key' });
   const filterInput = input({ value: text, placeholder: 'in the key or the value' });

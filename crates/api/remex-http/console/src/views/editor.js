@@ -105,7 +105,7 @@ export function announce(key, message) {
  */
 function showConflict(key, base, theirs, text) {
   const differences = (/** @type {Comparison} */ { items }) =>
-    (items.length > 0 ? items.map((it) => showDifference(it, { hasKey: false })) : h('p', { class: 'muted' }, 'No difference'));
+    (items.length > 0 ? items.map((it) => showDifference(it, base, { hasKey: false })) : h('p', { class: 'muted' }, 'No difference'));
   const side = (/** @type {string} */ title, /** @type {() => Promise<Child>} */ load) => h('div', { class: 'stack' }, h('h3', {}, title), loading(load));
   // Without the common revision, the values themselves are shown.
   const compare = (/** @type {() => Promise<Comparison>} */ request, /** @type {Child} */ value) =>

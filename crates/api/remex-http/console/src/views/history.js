@@ -126,7 +126,7 @@ async function listDifferences(query, nameStart, signal) {
       const [key, state] = [fromWire(item.key), start ??= await nameStart(page)];
       append(list, withSecrets(item, item.object?.masked,
         async () => (await read({ key, from: page.from, to: page.to, show_secrets: true })).items[0],
-        (it, toggle) => showDifference(it, { actions: [toggle, revertButton({ key }, state)] })));
+        (it, toggle) => showDifference(it, page.from, { actions: [toggle, revertButton({ key }, state)] })));
     }
     return page.next;
   });
@@ -164,7 +164,11 @@ async function showRevision(subject, revision, isNewest, signal) {
 async function findStart(subject, { from, to }, signal) {
   if (to === from + 1) return { revision: from, name: `before revision ${to}` };
   const { items: [entry] } = /** @type {HistoryPage} */ (await getPage('/v1/history', { ...subject, to: from, keys: true, limit: 1 }, signal));
-  return { revision: from, name: entry ? `revision ${entry.revision}` : 'before the oldest entry' };
+  const keys = 'key' in subject ? 'this key' : 'these keys';
+  if (!entry) return { revision: from, name: 'before the oldest entry', reason: `The history has no change of ${keys} up to revision ${from}.` };
+  const name = `revision ${entry.revision}`;
+  if (entry.revision === from) return { revision: from, name };
+  return { revision: from, name, reason: `Revision ${entry.revision} is the last change of ${keys} up to revision ${from}, so both have the same values.` };
 }
 
 /**
@@ -175,11 +179,13 @@ async function findStart(subject, { from, to }, signal) {
  */
 function comparison(subject, params, signal) {
   const [title, revert] = [h('span', {}, 'Difference'), h('span')];
+  const reason = h('p', { class: 'muted', hidden: true });
   const differences = loading(() => listDifferences({ ...subject, from: params.get('from'), to: params.get('to') || null }, async (page) => {
     const start = await findStart(subject, page, signal);
     fill(title, `Revision ${page.from} → ${page.to}`);
     fill(revert, 'prefix' in subject && revertButton(subject, start));
+    fill(reason, start.reason).hidden = !start.reason;
     return start;
   }, signal));
-  return card(title, differences, revert, h('a', { href: link('history', subject) }, 'End the comparison'));
+  return card(title, h('div', { class: 'stack' }, reason, differences), revert, h('a', { href: link('history', subject) }, 'End the comparison'));
 }

@@ -7,6 +7,7 @@ import { append, fill, h } from '../dom.js';
 import { field, form, input } from '../forms.js';
 import { go, link } from '../route.js';
 import { card, empty, heading, loading, nameLink, pager, prose, sentence, withSecrets } from '../ui.js';
+import { oldObject } from '../unchanged.js';
 import { comparisonForm, expandable, moment, showEnd, showOrigin, typed } from './timeline.js';
 import { summarizeObject, undoEntryButton, undoToTimeButton } from './undo.js';
 
@@ -132,7 +133,8 @@ async function listDifferences(selection, query, signal) {
       const current = item.change !== 'deleted' && h('a', { href: link('keys', { key: fromWire(item.key) }) }, h('small', {}, 'Current YAML'));
       append(list, withSecrets(item, item.diff.masked,
         async () => (await read({ ...object, from: page.from, to: page.to, show_secrets: true })).items[0],
-        ({ change, diff }, toggle) => h('div', { class: 'difference' }, showHead(name, change, diff, [current, toggle]), showObjectLines(diff))));
+        ({ change, diff }, toggle) => h('div', { class: 'difference' }, showHead(name, change, diff, [current, toggle]),
+          showObjectLines(diff, oldObject(item.key, page.from, diff, { status: Boolean(query.all), managedFields: Boolean(query.all) })))));
     }
     fill(notes, ...showNotes(page));
     return page.next;

@@ -15,7 +15,10 @@ import { nameOf } from './tree.js';
 /** @import {Subject} from '../session.js' */
 /** @import {Reverted} from '../wire.js' */
 
-/** @typedef {{revision: number, name: string}} State A past state, named after an entry of the timeline, such as `before revision 7`. */
+/**
+ * @typedef {{revision: number, name: string, reason?: string}} State
+ * A past state, named after an entry of the timeline, such as `before revision 7`. `reason` explains a name with another revision.
+ */
 
 /**
  * @param {Subject} subject
@@ -33,7 +36,7 @@ export function revertButton(subject, state) {
  * @param {State} state
  * @returns {Promise<void>}
  */
-async function previewRevert(subject, { revision: to, name }) {
+async function previewRevert(subject, { revision: to, name, reason }) {
   const target = { ['key' in subject ? 'key' : 'prefix']: toWire(nameOf(subject)), to };
   const title = `Revert ${clip(display(nameOf(subject)), 60) || 'all keys'} to ${name}`;
   /** @type {Reverted | void} */
@@ -50,10 +53,11 @@ async function previewRevert(subject, { revision: to, name }) {
   ask(`${title}?`, {
     body: [
       h('p', {}, `This changes ${count(plan.count, 'key')} in one new revision. The history stays, so you can undo the revert.`),
+      reason && h('p', { class: 'muted' }, reason),
       warnings,
       plan.changes.some((it) => it.object) && notice('info', 'For objects, prefer the undo on the page ',
         h('a', { href: link('kubernetes') }, 'Kubernetes'), ': it also restores what they need, and leaves other objects alone.'),
-      scrolling('Changes', plan.changes.map((it) => showDifference(it))),
+      scrolling('Changes', plan.changes.map((it) => showDifference(it, plan.revision))),
       plan.changes.length < plan.count && h('p', { class: 'muted' }, `Only the first ${count(plan.changes.length, 'key')} are shown.`),
     ],
     label: `Revert ${count(plan.count, 'key')}`,

@@ -9,6 +9,7 @@ import { ask, dialog, field, inform, input } from '../forms.js';
 import { redraw } from '../route.js';
 import { permitted } from '../session.js';
 import { badge, button, notice, pager, problem, prose, scrolling, sentence } from '../ui.js';
+import { oldObject } from '../unchanged.js';
 import { expandable, moment, MOMENT_EXAMPLES } from './timeline.js';
 
 /** @import {Bytes} from '../bytes.js' */
@@ -79,24 +80,26 @@ export function summarizeObject(object, namespace, change, summary) {
 
 /**
  * @param {UndoneObject} object
+ * @param {number} revision of the preview
  * @param {boolean} isOpen
  * @returns {HTMLElement}
  */
-function showObject({ action, object, namespace, reason, diff }, isOpen) {
+function showObject({ action, key, object, namespace, reason, diff }, revision, isOpen) {
   const summary = summarizeObject(object, namespace, action, reason ?? (action === 'change' && diff?.summary));
   if (!diff) return h('div', {}, summary);
-  return Object.assign(expandable(summary, async () => h('div', { class: 'difference' }, showObjectLines(diff))), { open: isOpen });
+  const showLines = async () => h('div', { class: 'difference' }, showObjectLines(diff, oldObject(key, revision, diff)));
+  return Object.assign(expandable(summary, showLines), { open: isOpen });
 }
 
 /**
  * @param {Undone} plan
  * @returns {Promise<Child>}
  */
-async function listObjects({ objects, count: total, counts }) {
+async function listObjects({ objects, count: total, counts, revision }) {
   const list = h('div', { class: 'timeline' });
   const more = await pager('Show more objects', async () => {
     const start = list.childElementCount;
-    append(list, objects.slice(start, start + PAGE).map((it) => showObject(it, total === 1)));
+    append(list, objects.slice(start, start + PAGE).map((it) => showObject(it, revision, total === 1)));
     return list.childElementCount < objects.length ? 'more' : null;
   });
   const totals = [...new Set(counts.map((it) => it.action))].map((action) => h('p', {}, h('strong', {}, `To ${action}: `),

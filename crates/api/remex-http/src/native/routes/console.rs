@@ -21,7 +21,7 @@ macro_rules! files {
 
 const FILES: &[(&str, &str)] = files![
     "api.js" "base.css" "bytes.js" "cluster.js" "difference.js" "dom.js" "format.js" "forms.js"
-    "icon.svg" "index.html" "main.js" "marks.js" "route.js" "session.js" "syntax.js" "ui.js"
+    "icon.svg" "index.html" "main.js" "marks.js" "route.js" "session.js" "syntax.js" "ui.js" "unchanged.js"
     "value.js" "views.css"
     "views/audit.js" "views/backups.js" "views/changes.js" "views/chart.js" "views/editor.js"
     "views/history.js" "views/key.js" "views/keys.js" "views/kubernetes.js" "views/leases.js"

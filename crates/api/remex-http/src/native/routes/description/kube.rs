@@ -46,6 +46,7 @@ pub(super) fn describe(api: &mut Api) {
             ),
             Parameter("at", Opaque, "Read at this moment."),
             Parameter("managed_fields", Switch, "Keep `metadata.managedFields`."),
+            Parameter("without_status", Switch, "Omit `status` and `metadata.generation`."),
         ])
         .json::<ObjectPageBody<'_>>(200, "A page of objects.")
         .errors(KEY_ERRORS)

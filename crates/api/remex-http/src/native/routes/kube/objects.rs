@@ -17,7 +17,7 @@ use crate::native::response::{self, HandlerResult};
 use crate::native::wire::KeyBody;
 use crate::native::{convert, objects};
 
-const PARAMETERS: [&str; 12] = [
+const PARAMETERS: [&str; 13] = [
     "kind",
     "name",
     "namespace",
@@ -26,6 +26,7 @@ const PARAMETERS: [&str; 12] = [
     "at",
     "show_secrets",
     "managed_fields",
+    "without_status",
     "limit",
     "cursor",
     "consistency",
@@ -83,6 +84,7 @@ pub(crate) async fn get(Extension(call): Extension<Call>, parts: Parts) -> Handl
     let (consistency, is_pretty) = (convert::consistency(&query)?, query.flag("pretty")?);
     let mut view = View::of_kubectl(query.flag("show_secrets")?);
     view.managed_fields = query.flag("managed_fields")?;
+    view.status = !query.flag("without_status")?;
     let mut list =
         List { limit: convert::page_limit(&query, &call.service().limits())?, ..List::default() };
     let mut subject = Subject::Resource;

@@ -38,7 +38,7 @@ impl Labels {
     }
 
     /// Reads the `spec.selector` of a workload or a Service.
-    pub fn of_selector(selector: &Value) -> Self {
+    pub(crate) fn of_selector(selector: &Value) -> Self {
         let mut requirements = Vec::new();
         // A Service and a ReplicationController have the labels directly in their selector.
         let labels = selector.get("matchLabels").unwrap_or(selector);

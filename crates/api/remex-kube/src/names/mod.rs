@@ -15,6 +15,7 @@ mod selector;
 pub use labels::Labels;
 pub(crate) use registry::definitions;
 pub use registry::{ObjectId, Registry};
+pub(crate) use release::RECORD_PREFIX;
 pub use release::Release;
 pub use resource::Resource;
 pub use selection::{Part, Selection};

@@ -113,6 +113,14 @@ impl ObjectId {
         Self { resource: Resource::new("", "namespaces"), namespace: None, name: name.into() }
     }
 
+    /// Names the object in a message, together with its namespace.
+    pub fn describe(&self) -> String {
+        match &self.namespace {
+            Some(namespace) => format!("{self} in {namespace}"),
+            None => self.to_string(),
+        }
+    }
+
     /// Returns the CustomResourceDefinition of a resource.
     pub fn definition(resource: &Resource) -> Self {
         Self { resource: definitions(), namespace: None, name: resource.to_string() }

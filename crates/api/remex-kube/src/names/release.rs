@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::registry::ObjectId;
 
 /// The start of the name of a record.
-const RECORD_PREFIX: &str = "sh.helm.release.v1.";
+pub(crate) const RECORD_PREFIX: &str = "sh.helm.release.v1.";
 
 /// A release of Helm.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -173,6 +173,11 @@ impl Resource {
         self.row().map(|row| row.kind)
     }
 
+    /// Returns whether the objects of a built-in resource are in namespaces.
+    pub(crate) fn is_namespaced(&self) -> Option<bool> {
+        self.row().map(|row| row.is_namespaced)
+    }
+
     /// Returns whether the resource has these names.
     pub fn is(&self, group: &str, plural: &str) -> bool {
         self.plural == plural && self.group == group

@@ -111,12 +111,17 @@ impl Selection {
 
     /// Returns whether an object has the selected labels, and belongs to the selected release.
     pub fn matches(&self, id: &ObjectId, json: &Value) -> bool {
+        self.matches_facts(&json["metadata"]["labels"], Release::of(id, json).as_ref())
+    }
+
+    /// Like [`Selection::matches`], for an object of which only the labels and the release are known.
+    pub(crate) fn matches_facts(&self, labels: &Value, release: Option<&Release>) -> bool {
         if let Some(selected) = &self.release
-            && !Release::of(id, json).is_some_and(|actual| selected.includes(&actual))
+            && !release.is_some_and(|actual| selected.includes(actual))
         {
             return false;
         }
-        self.labels.matches(&json["metadata"]["labels"])
+        self.labels.matches(labels)
     }
 
     /// Returns one range with all selected objects. Unless there is exactly one part, this is the whole registry.

@@ -8,17 +8,19 @@
 //! - Time, memory and depth are bounded for any bytes.
 //! - Nothing of the content of a damaged value is shown, because it may be a Secret.
 //!
-//! Missing: an encoder, CBOR, and the defaults that a newer API server adds when it reads an old object.
+//! Missing: CBOR, and the defaults that a newer API server adds when it reads an old object.
 
 #![cfg_attr(not(test), warn(clippy::indexing_slicing))]
 
 mod budget;
+mod draft;
 mod mask;
 mod protobuf;
 mod schema;
 mod served;
 #[cfg(test)]
 mod tests;
+mod tree;
 pub(crate) mod wire;
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -28,7 +30,9 @@ use remex_ops::browse::Decoded;
 use serde_json::{Map, Value, json};
 
 use self::budget::Budget;
+pub(crate) use self::draft::Draft;
 pub(crate) use self::mask::LAST_APPLIED;
+pub(crate) use self::tree::Tree;
 use self::wire::{Damage, Fields, Wire};
 use crate::yaml::to_yaml;
 

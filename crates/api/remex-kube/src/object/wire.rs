@@ -90,3 +90,31 @@ fn take_varint(bytes: &mut &[u8]) -> Option<u64> {
     }
     None
 }
+
+/// Returns a message with these fields.
+pub(crate) fn encode(fields: &[(u64, Wire<'_>)]) -> Vec<u8> {
+    let mut out = Vec::new();
+    for (number, wire) in fields {
+        // The lowest three bits of a tag are the wire type.
+        match *wire {
+            Wire::Number(value) => {
+                push_varint(&mut out, number << 3);
+                push_varint(&mut out, value);
+            }
+            Wire::Bytes(bytes) => {
+                push_varint(&mut out, (number << 3) | 2);
+                push_varint(&mut out, bytes.len() as u64);
+                out.extend_from_slice(bytes);
+            }
+        }
+    }
+    out
+}
+
+fn push_varint(out: &mut Vec<u8>, mut value: u64) {
+    while value >= 0x80 {
+        out.push(value.to_le_bytes()[0] | 0x80);
+        value >>= 7;
+    }
+    out.push(value.to_le_bytes()[0]);
+}

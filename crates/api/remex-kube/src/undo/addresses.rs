@@ -10,17 +10,14 @@ use std::net::IpAddr;
 use remex_model::{Error, Key};
 use serde_json::Value;
 
-use super::reader::Reader;
-use super::version::{Version, items};
-use super::{Change, describe, edit};
-use crate::object::wire::Wire;
+use super::facts::items;
+use super::read::Reader;
+use super::{Change, LeftOut};
+use crate::object::{Draft, Tree};
 use crate::{ObjectId, Registry, Resource};
 
 const PORT_BITMAPS: &[&str] = &["ranges/servicenodeports"];
 const IP_BITMAPS: &[&str] = &["ranges/serviceips", "ranges/secondaryserviceips"];
-/// The fields of a `RangeAllocation`. The bits are a big-endian number.
-const RANGE: u64 = 2;
-const BITS: u64 = 3;
 /// Kubernetes allows no larger bitmap.
 const BITS_MAX: usize = 1 << 20;
 
@@ -38,27 +35,38 @@ impl Address {
         Some(ObjectId { resource, namespace: None, name: ip.to_string() })
     }
 
-    /// Returns the position in a range such as `30000-32767` or `10.96.0.0/12`. The address of the network has no position.
+    /// Returns the position in a range such as `30000-32767` or `10.96.0.0/12`. `None` outside of the range.
     fn bit(self, range: &str) -> Option<usize> {
-        let bit = match self {
-            Self::NodePort(port) => {
-                let (first, last) = range.split_once('-')?;
-                let is_inside = port <= last.parse().ok()?;
-                u128::from(port.checked_sub(first.parse().ok()?).filter(|_| is_inside)?)
-            }
-            Self::ClusterIp(ip) => {
-                let (network, length) = range.split_once('/')?;
-                let (offset, width): (u128, u32) = match (ip, network.parse().ok()?) {
-                    (IpAddr::V4(ip), IpAddr::V4(it)) => ((ip.to_bits() ^ it.to_bits()).into(), 32),
-                    (IpAddr::V6(ip), IpAddr::V6(it)) => (ip.to_bits() ^ it.to_bits(), 128),
-                    _ => return None,
-                };
-                let is_inside = offset.checked_shr(width.checked_sub(length.parse().ok()?)?)? == 0;
-                offset.checked_sub(1).filter(|_| is_inside)?
-            }
+        let position = match self {
+            Self::NodePort(port) => position_of_port(port, range)?,
+            Self::ClusterIp(ip) => position_of_ip(ip, range)?,
         };
-        usize::try_from(bit).ok().filter(|bit| *bit < BITS_MAX)
+        usize::try_from(position).ok().filter(|bit| *bit < BITS_MAX)
     }
+}
+
+fn position_of_port(port: u64, range: &str) -> Option<u128> {
+    let (first, last) = range.split_once('-')?;
+    if port > last.parse().ok()? {
+        return None;
+    }
+    port.checked_sub(first.parse().ok()?).map(u128::from)
+}
+
+fn position_of_ip(ip: IpAddr, range: &str) -> Option<u128> {
+    let (network, prefix_length) = range.split_once('/')?;
+    let (offset, address_bits): (u128, u32) = match (ip, network.parse().ok()?) {
+        (IpAddr::V4(ip), IpAddr::V4(network)) => ((ip.to_bits() ^ network.to_bits()).into(), 32),
+        (IpAddr::V6(ip), IpAddr::V6(network)) => (ip.to_bits() ^ network.to_bits(), 128),
+        _ => return None,
+    };
+    // An address is in the network if it differs from it only in the bits of the host.
+    let host_bits = address_bits.checked_sub(prefix_length.parse().ok()?)?;
+    if offset.checked_shr(host_bits)? != 0 {
+        return None;
+    }
+    // The address of the network itself has no position.
+    offset.checked_sub(1)
 }
 
 impl fmt::Display for Address {
@@ -70,46 +78,72 @@ impl fmt::Display for Address {
     }
 }
 
+/// Returns the addresses in the `spec` of a Service.
 pub(super) fn of_service(spec: &Value) -> BTreeSet<Address> {
-    let ips = items(&spec["clusterIPs"]).chain([&spec["clusterIP"]]);
-    let ips = ips.filter_map(|ip| ip.as_str()?.parse().ok()).map(Address::ClusterIp);
+    let mut addresses = BTreeSet::new();
+    // A headless Service has the word `None` in place of an address.
+    for ip in items(&spec["clusterIPs"]).chain([&spec["clusterIP"]]).filter_map(Value::as_str) {
+        addresses.extend(ip.parse().ok().map(Address::ClusterIp));
+    }
     let ports = items(&spec["ports"]).map(|port| &port["nodePort"]);
-    let ports = ports.chain([&spec["healthCheckNodePort"]]).filter_map(Value::as_u64);
-    ips.chain(ports.filter(|port| *port > 0).map(Address::NodePort)).collect()
+    for port in ports.chain([&spec["healthCheckNodePort"]]).filter_map(Value::as_u64) {
+        if port > 0 {
+            addresses.insert(Address::NodePort(port));
+        }
+    }
+    addresses
 }
 
-/// Returns the addresses that a change takes (true) or releases (false).
-fn moves(change: &Change) -> Vec<(Address, bool)> {
-    let addresses =
-        |side: Option<&Version>| side.map(|it| it.addresses.clone()).unwrap_or_default();
-    let (old, new) = (addresses(change.current.as_deref()), addresses(change.earlier.as_deref()));
-    old.symmetric_difference(&new).map(|address| (*address, new.contains(address))).collect()
+/// An address that a change takes or releases.
+struct Move {
+    address: Address,
+    is_taken: bool,
 }
 
-/// Describes each address that a change needs and another Service has.
+fn moves(change: &Change) -> Vec<Move> {
+    let none = BTreeSet::new();
+    let old = change.current.as_ref().map_or(&none, |service| &service.addresses);
+    let new = change.earlier.as_ref().map_or(&none, |service| &service.addresses);
+    let differing = old.symmetric_difference(new);
+    differing.map(|address| Move { address: *address, is_taken: new.contains(address) }).collect()
+}
+
+/// Returns the Services that cannot be written, because another Service has one of their addresses.
 pub(super) async fn conflicts(
     current: &mut Reader<'_>,
     changes: &[Change],
-) -> Result<Vec<String>, Error> {
-    let mut needed = Vec::new();
-    for change in changes {
-        let taken = moves(change).into_iter().filter(|(_, is_taken)| *is_taken);
-        needed.extend(taken.map(|(address, _)| (address, describe(&change.id))));
-    }
-    if needed.is_empty() {
+) -> Result<Vec<LeftOut>, Error> {
+    // Only then must the caller be allowed to read the other Services.
+    if !changes.iter().flat_map(moves).any(|moved| moved.is_taken) {
         return Ok(Vec::new());
     }
-    let (mut holders, mut conflicts) = (BTreeMap::new(), Vec::new());
-    for service in current.all(Resource::new("", "services")).await? {
-        holders.extend(service.addresses.iter().map(|address| (*address, describe(&service.id))));
+    let mut holders = BTreeMap::new();
+    for service in current.all(Resource::new("", "services"), None).await? {
+        holders.extend(service.addresses.iter().map(|address| (*address, service.id.describe())));
     }
-    for (address, service) in needed {
-        let mut holder = holders.remove(&address);
-        if let Some(id) = address.object().filter(|_| holder.is_none()) {
-            holder = current.get(&id).await?.and_then(|it| it.binding.clone());
+    let mut conflicts = Vec::new();
+    for change in changes {
+        let service = change.id.describe();
+        let mut reasons = Vec::new();
+        for Move { address, .. } in moves(change).into_iter().filter(|moved| moved.is_taken) {
+            let mut holder = holders.get(&address).cloned();
+            // The API server reserves an address before it stores its Service.
+            if holder.is_none()
+                && let Some(id) = address.object()
+            {
+                holder =
+                    current.get(&id).await?.and_then(|reservation| reservation.binding.clone());
+            }
+            if let Some(holder) = holder.filter(|holder| *holder != service) {
+                reasons.push(format!("{address} of {service} has been taken by {holder}"));
+            }
         }
-        if let Some(holder) = holder.filter(|holder| *holder != service) {
-            conflicts.push(format!("{address} of {service} has been taken by {holder}"));
+        if !reasons.is_empty() {
+            conflicts.push(LeftOut {
+                id: change.id.clone(),
+                reason: reasons.join("; "),
+                is_conflict: true,
+            });
         }
     }
     Ok(conflicts)
@@ -117,27 +151,37 @@ pub(super) async fn conflicts(
 
 /// Returns the keys of the bitmaps that the changes may alter.
 pub(super) fn bitmap_keys(registry: &Registry, changes: &[Change]) -> BTreeSet<Key> {
-    let names = changes.iter().flat_map(moves).flat_map(|(address, _)| match address {
+    let names = changes.iter().flat_map(moves).flat_map(|moved| match moved.address {
         Address::ClusterIp(_) => IP_BITMAPS,
         Address::NodePort(_) => PORT_BITMAPS,
     });
     names.map(|name| Key::from(format!("{}{name}", registry.prefix()))).collect()
 }
 
-/// Returns a stored `RangeAllocation` with the addresses of the changes. `None` if it stays the same or is unreadable.
-pub(super) fn update_bitmap(stored: &[u8], changes: &[Change]) -> Option<Vec<u8>> {
-    let object = edit::object(stored)?;
-    let range = str::from_utf8(object.get_bytes(RANGE)).ok()?;
-    let old = object.get_bytes(BITS);
-    let mut bits: Vec<u8> = old.iter().rev().copied().collect();
-    for (address, is_taken) in changes.iter().flat_map(moves) {
+/// Returns a stored `RangeAllocation` with the addresses of a change. `None` if it stays the same or is unreadable.
+pub(super) fn update_bitmap(stored: &[u8], change: &Change) -> Option<Vec<u8>> {
+    let mut draft = Draft::open(stored)?;
+    let Tree::Bytes(range) = draft.get(&["range"])? else { return None };
+    let range = str::from_utf8(range).ok()?;
+    let old = if let Some(Tree::Bytes(bits)) = draft.get(&["data"]) { &bits[..] } else { &[] };
+    // The bitmap is a big-endian number without leading zeros. Reversed, it has the bit N in the byte N / 8.
+    let mut bytes = Vec::from_iter(old.iter().rev().copied());
+    for Move { address, is_taken } in moves(change) {
         let Some(bit) = address.bit(range) else { continue };
-        bits.resize(bits.len().max(bit / 8 + 1), 0);
-        let (byte, mask) = (&mut bits[bit / 8], 1 << (bit % 8));
-        *byte = if is_taken { *byte | mask } else { *byte & !mask };
+        bytes.resize(bytes.len().max(bit / 8 + 1), 0);
+        let mask = 1 << (bit % 8);
+        if is_taken {
+            bytes[bit / 8] |= mask;
+        } else {
+            bytes[bit / 8] &= !mask;
+        }
     }
-    let new: Vec<u8> = bits.into_iter().rev().skip_while(|byte| *byte == 0).collect();
-    edit::with_fields(stored, &[(BITS, Wire::Bytes(&new))]).filter(|_| new != old)
+    let new = Vec::from_iter(bytes.into_iter().rev().skip_while(|byte| *byte == 0));
+    if new == old {
+        return None;
+    }
+    draft.set(&["data"], Some(Tree::Bytes(new)));
+    Some(draft.to_bytes())
 }
 
 #[cfg(test)]

@@ -1,43 +1,56 @@
-//! Gives one object, one kind or one namespace its earlier state, while the API server and the controllers run.
+//! Gives objects their earlier state while the API server and the controllers run, so that the application works again.
 //!
-//! - `reader` reads the objects of one moment from the store or from a `backup`.
-//! - `plan` compares two moments, and adds what the objects need. `addresses` has the rules for Services.
-//! - `order` sorts the changes, so that the controllers do not work against them.
-//! - `write` applies them one by one, and `warnings` describes what the user must know.
+//! An undo has three steps, and a preview is the first one alone:
+//!
+//! 1. [`Undo::plan`] compares two moments. `plan` decides which objects to write and which to leave out, from the `facts` that
+//!    `read` provides. `entry` finds the objects and the moment if the user has named only a revision.
+//! 2. [`Writer`] applies the changes one by one, in an order in which the controllers do not work against them.
+//!    [`Plan::manifests`] is the alternative that leaves the writing to `kubectl`.
+//! 3. [`readiness()`] reports whether the workloads run.
 //!
 //! Invariants:
 //! - The changes depend only on the request and two revisions. So every node computes the changes that a preview has shown, and
 //!   keeps nothing between requests.
 //! - Each write has the condition that its object is still as it was read. An object that already has its earlier state is skipped,
 //!   so a repeated request completes an interrupted one.
-//! - A deleted object gets its stored bytes back, including its UID.
+//! - A deleted object returns with its UID, so that references to it are valid again.
+//! - An object that would do harm is left out, and the plan names it with the reason.
 //!
 //! An undo is not atomic, because the controllers must see some objects before others.
 
 mod addresses;
-mod backup;
-mod edit;
-mod order;
+mod change;
+mod entry;
+mod facts;
+mod manifests;
 mod plan;
-mod reader;
+mod pods;
+mod read;
+mod readiness;
 #[cfg(test)]
 mod tests;
-mod version;
 mod warnings;
 mod write;
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use remex_model::{Consistency, Error, ErrorCode, Key, KeyRange, List, Moment, Revision};
 use remex_ops::{Call, compute, history};
 
-pub use self::backup::{Backup, Extract, extract};
-use self::plan::Planner;
-use self::reader::{Reader, Source};
-use self::version::{Role, Version};
-pub use self::write::Writer;
+pub use self::change::{Action, Change};
+use self::facts::Role;
+pub use self::manifests::Manifests;
+pub use self::plan::LeftOut;
+use self::plan::{Goal, Planner};
+pub use self::read::Backup;
+pub use self::read::backup::{Extract, extract};
+use self::read::{Reader, Source, backup};
+pub use self::readiness::{ObjectReadiness, Readiness, readiness};
+pub use self::write::{Writer, Written};
 use crate::{Object, ObjectDifference, ObjectId, Selection, Selector, View};
+
+/// Maximum length of a chain of owners that is followed. References can form a cycle.
+const OWNER_LEVELS_MAX: usize = 8;
 
 /// [`Plan::differences`] ends after this number of objects, or after this size.
 const DIFFERENCES_MAX: usize = 50;
@@ -46,87 +59,55 @@ const DIFFERENCE_BYTES_MAX: usize = 1024 * 1024;
 /// A request to give objects their earlier state.
 #[derive(Clone, Debug)]
 pub struct Undo {
-    /// The objects. It must name a kind or a namespace.
-    pub selector: Selector,
-    /// The moment whose state the objects get. With a backup, it is the revision at which that was read.
-    pub to: Moment,
-    /// The earlier objects, if they do not come from the history.
-    pub backup: Option<Extract>,
+    /// What to take back.
+    pub target: Target,
     /// The [`Plan::revision`] of a preview. The plan then has the changes of this preview.
     pub if_revision: Option<Revision>,
-    /// Whether an object gets its `deletionTimestamp` back, instead of its state before the deletion began.
-    pub keeps_deleting: bool,
+    /// How to treat single objects.
+    pub options: Options,
 }
 
-/// What an undo does with an object.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Action {
-    /// The object gets its earlier fields.
-    Change,
-    /// The object did not exist yet.
-    Delete,
-    /// The object is deleted, or is being deleted.
-    Restore,
-}
-
-impl Action {
-    /// Returns the name in the API.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Change => "change",
-            Self::Delete => "delete",
-            Self::Restore => "restore",
-        }
-    }
-}
-
-/// The change of one object.
+/// What an undo takes back.
 #[derive(Clone, Debug)]
-pub struct Change {
-    /// The object.
-    pub id: ObjectId,
-    /// Its key.
-    pub key: Key,
-    /// Why the undo includes an object that the request does not select.
-    pub reason: Option<String>,
-    current: Option<Arc<Version>>,
-    earlier: Option<Arc<Version>>,
-    /// The owners that the undo restores too.
-    owners: Vec<ObjectId>,
-    /// The object that must be written first, because this one is released without it.
-    user: Option<ObjectId>,
+pub enum Target {
+    /// All changes of some objects since a moment of the history.
+    Since {
+        /// It must name a kind, a namespace, labels or a release.
+        selector: Selector,
+        /// The moment whose state the objects get.
+        to: Moment,
+    },
+    /// All changes of some objects since a backup.
+    Backup {
+        /// It must name a kind, a namespace, labels or a release.
+        selector: Selector,
+        /// The earlier objects.
+        extract: Extract,
+        /// The revision of the backup at which they were read.
+        to: Revision,
+    },
+    /// One entry of the log, with its consequences.
+    Entry {
+        /// Only its registry and its exceptions count.
+        selector: Selector,
+        /// The revision of the entry.
+        revision: Revision,
+    },
 }
 
-impl Change {
-    /// Returns what happens to the object.
-    pub fn action(&self) -> Action {
-        match (&self.current, &self.earlier) {
-            (_, None) => Action::Delete,
-            (Some(current), Some(earlier)) if !current.is_deleting || earlier.is_deleting => {
-                Action::Change
-            }
-            (_, Some(_)) => Action::Restore,
-        }
-    }
-
-    /// Returns the kind of the object, such as `Deployment`.
-    pub fn kind(&self) -> &str {
-        let resource = &self.id.resource;
-        resource.kind().or(self.version().kind.as_deref()).unwrap_or(resource.plural())
-    }
-
-    /// Returns the version that is written or deleted.
-    fn version(&self) -> &Version {
-        self.earlier.as_ref().or(self.current.as_ref()).expect("one side of a change exists")
-    }
-
-    fn role(&self) -> Role {
-        Role::of(&self.id.resource)
-    }
-
-    fn cancels_deletion(&self) -> bool {
-        self.current.is_some() && self.action() == Action::Restore
-    }
+/// The choices of a user. The default has none of them.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Options {
+    /// An object gets its `deletionTimestamp` back, instead of its state before the deletion began.
+    pub keeps_deleting: bool,
+    /// Only deleted objects come back, and no other object is changed or deleted.
+    pub restores_only: bool,
+    /// An object whose name or address has been taken is left out, instead of stopping the undo.
+    pub skips_conflicts: bool,
+    /// The user knows that the API server can still read an encryption key or an API version that no current object has.
+    pub assumes_readable: bool,
+    /// The plan is for [`Plan::manifests`], so the API server will store the objects in its own way.
+    pub is_for_kubectl: bool,
 }
 
 /// The changes of an [`Undo`].
@@ -138,51 +119,117 @@ pub struct Plan {
     pub revision: Revision,
     /// The changes. Those that replace or delete something come first.
     pub changes: Vec<Change>,
-    /// What the user must know before the changes are written.
+    /// The objects that differ, but cannot come back.
+    pub left_out: Vec<LeftOut>,
+    /// What the user must know before the changes are written. It includes the objects that are left out.
     pub warnings: Vec<String>,
+    /// The objects whose [`readiness()`] shows that the undo has worked.
+    pub workloads: Vec<ObjectId>,
+    /// The Pods that the changes reach only after a restart.
+    pub pods_to_restart: Vec<ObjectId>,
     /// The objects that the request names.
     pub selection: Selection,
-    /// The time to wait before the first write: see [`order::collector_delay`].
-    delay: Duration,
+    options: Options,
+    /// The time that the garbage collector may still need for the deletion.
+    collector_delay: Duration,
+}
+
+impl Target {
+    /// Returns the names that the user has given.
+    pub fn selector(&self) -> &Selector {
+        match self {
+            Self::Since { selector, .. }
+            | Self::Backup { selector, .. }
+            | Self::Entry { selector, .. } => selector,
+        }
+    }
 }
 
 impl Undo {
     /// Finds the changes. The caller needs the permission to read the objects and what they need.
     ///
     /// # Errors
-    /// - [`ErrorCode::Conflict`] if a name, an address or a volume has been taken since.
+    /// - [`ErrorCode::Conflict`] if a name, an address or a volume has been taken since, unless [`Options::skips_conflicts`].
     /// - [`ErrorCode::KeyNotFound`] if no selected object exists at either moment.
     /// - [`ErrorCode::Compacted`] if the earlier state is no longer stored.
     pub async fn plan(&self, call: &Call) -> Result<Plan, Error> {
-        let selection = match &self.backup {
-            Some(backup) => backup::resolve(backup, Revision::default(), &self.selector).await?,
-            None => self.selector.resolve(call, Consistency::Linearizable).await?,
-        };
-        check_selection(&selection)?;
-        let (registry, range) = (&selection.registry, history_range(&selection));
-        let newest = newest_revision(call, range.clone()).await?;
-        let call = &call.clone().with_follow_up(true);
+        let planned = Box::pin(self.plan_changes(call)).await;
+        planned.map_err(|error| match error.code {
+            ErrorCode::Compacted => error.hint(
+                "choose a later moment, or take the objects from a backup with the option --from-backup",
+            ),
+            _ => error,
+        })
+    }
+
+    async fn plan_changes(&self, call: &Call) -> Result<Plan, Error> {
+        let (goal, newest) = Box::pin(self.find_goal(call)).await?;
         let revision = self.if_revision.unwrap_or(newest);
-        let (source, to) = match (&self.backup, self.to) {
-            (Some(backup), Moment::Revision(to)) => (Source::Backup(backup), Revision(to)),
-            (Some(_), _) => {
-                let detail = "an undo from a backup needs the revision of the backup, not a time";
-                return Err(Error::new(ErrorCode::BadRequest, detail));
-            }
-            (None, to) => {
-                let to = history::resolve(call, &range, to, Consistency::Stale).await;
-                (Source::Store(call), to.map_err(with_backup_hint)?)
-            }
+        // All further reads belong to this request, and count only once for a quota.
+        let call = &call.clone().with_follow_up(true);
+        let registry = &goal.selection.registry;
+        let source = match &self.target {
+            Target::Backup { extract, .. } => Source::Backup(extract),
+            Target::Since { .. } | Target::Entry { .. } => Source::Store(call),
         };
         let current = Reader::new(Source::Store(call), registry, revision);
-        let earlier = Reader::new(source, registry, to).before_deletions(!self.keeps_deleting);
-        let planned = Box::pin(Planner::new(&selection, current, earlier).run()).await;
-        let (mut changes, mut warnings) = planned.map_err(with_backup_hint)?;
+        let mut earlier = Reader::new(source, registry, goal.to);
+        earlier.skips_deletions = !goal.options.keeps_deleting;
+        let mut planned = Box::pin(Planner::new(&goal, current, earlier).run()).await?;
+
+        let changes = &mut planned.changes;
+        // A person reads the top of the list, so it has what can be lost, and then what explains the rest.
         changes
             .sort_by_key(|it| (it.action(), !it.role().is_container(), it.version().has_owner()));
-        let delay = order::collector_delay(call, &changes).await?;
-        warnings.extend(warnings::of_changes(&changes, delay));
-        Ok(Plan { to, revision, changes, warnings, selection, delay })
+        let history_since = matches!(source, Source::Store(_)).then_some(goal.to);
+        let affected =
+            Box::pin(pods::find_affected(call, registry, changes, history_since, revision)).await?;
+        let collector_delay = write::collector_delay(call, changes, revision).await?;
+        planned.warnings.add_consequences(changes);
+        let mut warnings = planned.warnings.describe();
+        warnings.extend(affected.warnings);
+        if !goal.options.is_for_kubectl && !changes.is_empty() {
+            warnings.extend(warnings::of_direct_writes(collector_delay));
+        }
+        Ok(Plan {
+            to: goal.to,
+            revision,
+            changes: planned.changes,
+            left_out: planned.left_out,
+            warnings,
+            workloads: affected.workloads,
+            pods_to_restart: affected.pods_to_restart,
+            selection: goal.selection.clone(),
+            options: goal.options,
+            collector_delay,
+        })
+    }
+
+    /// Returns the objects and the earlier revision, together with the newest revision.
+    async fn find_goal(&self, call: &Call) -> Result<(Goal, Revision), Error> {
+        let options = self.options;
+        let follow_up = call.clone().with_follow_up(true);
+        let (selection, moment) = match &self.target {
+            Target::Since { selector, to } => {
+                (selector.resolve(call, Consistency::Linearizable).await?, *to)
+            }
+            // Only the backup may still have the definition of a kind.
+            Target::Backup { selector, extract, to } => {
+                (backup::resolve(extract, *to, selector).await?, Moment::Revision(to.get()))
+            }
+            Target::Entry { selector, revision } => {
+                return entry::find_goal(call, selector, *revision, options).await;
+            }
+        };
+        check_selection(&selection)?;
+        let range = history_range(&selection);
+        let newest = newest_revision(call, range.clone()).await?;
+        let to = match &self.target {
+            // The revisions of a backup need not exist in this store.
+            Target::Backup { to, .. } => *to,
+            _ => history::resolve(&follow_up, &range, moment, Consistency::Stale).await?,
+        };
+        Ok((Goal { selection, to, entry: None, options }, newest))
     }
 }
 
@@ -194,9 +241,11 @@ impl Plan {
     pub async fn differences(&self) -> Result<Vec<ObjectDifference>, Error> {
         let changes: Vec<_> = self.changes.iter().take(DIFFERENCES_MAX).cloned().collect();
         compute(move || {
-            let (mut differences, mut bytes) = (Vec::new(), 0);
-            for Change { current, earlier, .. } in changes {
-                let [old, new] = [current, earlier].map(|side| Object::decode(side?.bytes()));
+            let mut differences = Vec::new();
+            let mut bytes = 0;
+            for change in changes {
+                let old = change.current.and_then(|version| Object::decode(version.bytes()));
+                let new = change.earlier.and_then(|version| Object::decode(version.bytes()));
                 let difference =
                     ObjectDifference::between(old.as_ref(), new.as_ref(), View::default());
                 bytes += difference.memory_bytes();
@@ -210,60 +259,55 @@ impl Plan {
         .await
     }
 
-    /// Returns whether the undo of this plan needs [`Undo::keeps_deleting`].
+    /// Returns whether the undo of this plan needs [`Options::keeps_deleting`].
     pub fn cancels_deletions(&self) -> bool {
         self.changes.iter().any(Change::cancels_deletion)
     }
 
-    /// Returns the keys that the plan may write.
+    /// Returns the keys that the changes write.
     pub fn keys(&self) -> Vec<Key> {
-        let objects = self.changes.iter().map(|change| change.key.clone());
-        objects.chain(addresses::bitmap_keys(&self.selection.registry, &self.changes)).collect()
+        let mut keys = Vec::from_iter(self.changes.iter().map(|change| change.key.clone()));
+        keys.extend(addresses::bitmap_keys(&self.selection.registry, &self.changes));
+        keys
     }
 }
 
 fn check_selection(selection: &Selection) -> Result<(), Error> {
-    let detail = match selection.parts.first().map(|part| &part.resource) {
-        None if selection.namespace.is_none() => {
-            "an undo needs an object, a kind or a namespace".to_owned()
-        }
-        Some(resource) if Role::of(resource) == Role::Transient => {
-            format!("an undo leaves out {resource}, because only their newest state is of use")
-        }
-        _ => return Ok(()),
+    let refuse = |detail| {
+        Error::new(ErrorCode::BadRequest, detail).hint("to find the objects: remex kube log")
     };
-    Err(Error::new(ErrorCode::BadRequest, detail).hint("to find the objects: remex kube log"))
+    if selection.parts.is_empty()
+        && selection.namespace.is_none()
+        && !selection.depends_on_content()
+    {
+        return Err(refuse(
+            "an undo needs an object, a kind, a namespace, labels or a release".to_owned(),
+        ));
+    }
+    for part in &selection.parts {
+        if Role::of(&part.resource) == Role::Transient {
+            let kind = &part.resource;
+            return Err(refuse(format!(
+                "an undo leaves out {kind}, because only their newest state is of use"
+            )));
+        }
+    }
+    Ok(())
 }
 
-/// Returns a range whose history is as long as that of the objects. Events and leases have a shorter one.
+/// Returns a range whose history is as long as that of the objects. That of the whole registry is shorter, because of events.
 fn history_range(selection: &Selection) -> KeyRange {
-    match (selection.parts.first(), &selection.namespace) {
-        (None, Some(name)) => KeyRange::single(&selection.registry.key(&ObjectId::namespace(name))),
-        _ => selection.range(),
+    if let Some(part) = selection.parts.first() {
+        return part.range(&selection.registry);
     }
+    let namespace = selection.namespace.as_deref().unwrap_or("default");
+    KeyRange::single(&selection.registry.key(&ObjectId::namespace(namespace)))
 }
 
 /// Returns a revision that includes all acknowledged writes. The node can then read it without the leader.
 async fn newest_revision(call: &Call, range: KeyRange) -> Result<Revision, Error> {
     let list = List { range, limit: 1, keys_only: true, ..List::default() };
     Ok(call.list(list, Consistency::Linearizable).await?.revision)
-}
-
-fn with_backup_hint(error: Error) -> Error {
-    match error.code {
-        ErrorCode::Compacted => error.hint(
-            "choose a later moment, or take the objects from a backup with the option --from-backup",
-        ),
-        _ => error,
-    }
-}
-
-/// Names an object in a message.
-fn describe(id: &ObjectId) -> String {
-    match &id.namespace {
-        Some(namespace) => format!("{id} in {namespace}"),
-        None => id.to_string(),
-    }
 }
 
 /// Returns the refusal of an undo, unless there are no reasons.
@@ -273,8 +317,10 @@ fn refuse_conflicts(reasons: &[String]) -> Result<(), Error> {
         return Ok(());
     }
     let (shown, others) = reasons.split_at(reasons.len().min(SHOWN_MAX));
-    let more =
-        if others.is_empty() { String::new() } else { format!("; and {} more", others.len()) };
-    Err(Error::new(ErrorCode::Conflict, format!("cannot undo: {}{more}", shown.join("; ")))
-        .hint("delete the newer object with kubectl, or undo only the other kinds or objects"))
+    let mut detail = format!("cannot undo: {}", shown.join("; "));
+    if !others.is_empty() {
+        detail.push_str(&format!("; and {} more", others.len()));
+    }
+    Err(Error::new(ErrorCode::Conflict, detail)
+        .hint("delete the newer object with kubectl, or leave it out with `skip_conflicts`"))
 }

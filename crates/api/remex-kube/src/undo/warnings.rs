@@ -3,45 +3,66 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::order::DELAY_MAX;
-use super::version::Role;
+use super::facts::Role;
 use super::{Action, Change};
 use crate::ObjectId;
 
-const BYPASS: &str =
-    "the undo writes directly to the store, so admission and RBAC of Kubernetes are bypassed";
+/// An undo waits at most this long for the garbage collector.
+pub(super) const COLLECTOR_DELAY_MAX: Duration = Duration::from_secs(100);
 
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+/// A warning on which the user must act names this number of objects, and counts the others.
+const NAMED_MAX: usize = 20;
+/// Maximum number of sentences. Each object that is left out can have a reason of its own.
+const SENTENCES_MAX: usize = 100;
+
+/// The variants are in the order in which the user sees them.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Warning {
     Rewound,
-    AlwaysDeleting,
-    Replaced,
-    Bound,
+    ChangedSince,
     Orphan,
     DeletesContainer,
     DeletesClaim,
-    DropsApiVersion,
+    DropsStoredVersion,
+    UnrecordedVersion,
     SkipsFinalizers,
     CancelsDeletion,
     Volume,
+    ErasedVolume,
     LoadBalancer,
     Finalized,
     Pod,
+    StoppingPod,
     Job,
+    MayRepeatRun,
     Unreadable,
+    UnseenParts,
+    /// With the name of the missing thing.
+    Lacks(String),
+    /// With the paths of the fields.
+    LostSettings(Vec<String>),
+    NeedsReplace,
+    NeedsSecondApply,
+    StillDeleting,
+    DeletedToo,
+    MayBelong,
+    /// With the name of the release.
+    RestOfRelease(String),
+    /// With the reason.
+    LeftOut(String),
 }
 
 impl Warning {
-    fn text(self) -> &'static str {
-        match self {
+    /// Returns the part of the sentence that follows the objects.
+    #[expect(clippy::too_many_lines, reason = "a table with one text for each warning")]
+    fn text(&self) -> String {
+        let fixed = match self {
             Self::Rewound => {
                 "was being deleted at that moment, so the undo goes back to before its deletionTimestamp"
             }
-            Self::AlwaysDeleting => {
-                "left out, because all stored versions have a deletionTimestamp"
+            Self::ChangedSince => {
+                "has changed since it was created, and is deleted with these changes"
             }
-            Self::Replaced => "left out, because a controller has created a replacement",
-            Self::Bound => "left out, because the binding to a node, volume or claim would be lost",
             Self::Orphan => {
                 "an owner no longer exists, so the garbage collector may delete the object"
             }
@@ -49,9 +70,12 @@ impl Warning {
                 "did not exist at that moment, so all contents are deleted too"
             }
             Self::DeletesClaim => "Kubernetes may erase the volume of a deleted claim",
-            Self::DropsApiVersion => {
-                "loses a version of status.storedVersions, so the API server cannot read resources that are stored in it; \
-                 undo the resources first"
+            Self::DropsStoredVersion => {
+                "loses a version of status.storedVersions, in which no resource is stored now"
+            }
+            Self::UnrecordedVersion => {
+                "is stored in a version that its definition no longer has in status.storedVersions; change the object once \
+                 with kubectl before you remove that version"
             }
             Self::SkipsFinalizers => "deleted without running the finalizers",
             Self::CancelsDeletion => {
@@ -60,6 +84,9 @@ impl Warning {
             Self::Volume => {
                 "no store can bring back the contents of a volume; check that the storage still exists"
             }
+            Self::ErasedVolume => {
+                "has the reclaim policy Delete, so its data is probably erased, and the application would start without it"
+            }
             Self::LoadBalancer => "a new load balancer may get another external address",
             Self::Finalized => {
                 "whatever the finalizers have removed outside of Kubernetes stays removed"
@@ -67,78 +94,162 @@ impl Warning {
             Self::Pod => {
                 "stopped containers start again, without their memory and emptyDir volumes"
             }
-            Self::Job => "a Job that was not finished at that moment runs again",
+            Self::StoppingPod => {
+                "its kubelet is still stopping it, so the undo waits for that and then starts it again"
+            }
+            Self::Job => "a Job that had not finished, or not succeeded, runs again",
+            Self::MayRepeatRun => {
+                "its last run is not in the history, so it may start a finished run again"
+            }
             Self::Unreadable => {
                 "encrypted or unreadable, so owners, addresses and the deletionTimestamp are not checked; \
                  the API server must still have the encryption key of that moment"
             }
-        }
+            Self::UnseenParts => {
+                "you may not read all objects, so other deleted parts of the application can stay unnoticed"
+            }
+            Self::NeedsReplace => {
+                "is immutable or has newer items in a list, so kubectl apply may not suffice; kubectl replace --force does"
+            }
+            Self::NeedsSecondApply => {
+                "kubectl knows its resources only after it has created it, so apply the manifests twice"
+            }
+            Self::StillDeleting => {
+                "kubectl cannot cancel its deletion, so apply the manifests when it has gone"
+            }
+            Self::DeletedToo => {
+                "also deleted, and seems to belong to the restored objects; select it to bring it back"
+            }
+            Self::MayBelong => {
+                "not restored, because Remex cannot see whether an encrypted object belongs to the others; \
+                 select it to bring it back"
+            }
+            Self::Lacks(missing) => return format!("needs {missing}, which does not come back"),
+            Self::LostSettings(fields) => {
+                return format!(
+                    "Kubernetes has created it again, without the earlier {}",
+                    list(fields, NAMED_MAX)
+                );
+            }
+            Self::RestOfRelease(name) => {
+                return format!(
+                    "also deleted, and part of the Helm release {name}; --release brings back all its parts"
+                );
+            }
+            Self::LeftOut(reason) => return format!("left out, because {reason}"),
+        };
+        fixed.to_owned()
     }
 
-    fn of_change(change: &Change) -> [Option<Self>; 2] {
-        let (version, role) = (change.version(), change.role());
-        let warning = match (change.action(), role) {
-            (Action::Change, _) => {
-                let drops =
-                    change.current.as_deref().is_some_and(|it| version.lacks_api_version_of(it));
-                drops.then_some(Self::DropsApiVersion)
-            }
-            (Action::Delete, _) if role.is_container() => Some(Self::DeletesContainer),
-            (Action::Delete, Role::Claim) => Some(Self::DeletesClaim),
-            (Action::Delete, _) => version.has_finalizers.then_some(Self::SkipsFinalizers),
-            (Action::Restore, _) if role.is_container() => {
-                change.cancels_deletion().then_some(Self::CancelsDeletion)
-            }
-            (Action::Restore, Role::Claim | Role::Volume) => Some(Self::Volume),
-            (Action::Restore, Role::Pod) => Some(Self::Pod),
-            (Action::Restore, Role::Job) => Some(Self::Job),
-            (Action::Restore, _) if version.is_load_balancer => Some(Self::LoadBalancer),
-            (Action::Restore, _) => version.has_finalizers.then_some(Self::Finalized),
+    /// Returns how many objects the sentence names. One example is enough for a consequence that the user only has to know.
+    fn named_max(&self) -> usize {
+        let needs_action = *self >= Self::Lacks(String::new());
+        let risks_data = matches!(
+            self,
+            Self::ErasedVolume | Self::Job | Self::MayRepeatRun | Self::UnrecordedVersion
+        );
+        if needs_action || risks_data { NAMED_MAX } else { 1 }
+    }
+
+    fn of_change(change: &Change) -> Vec<Self> {
+        let version = change.version();
+        let role = change.role();
+        let mut warnings = match change.action() {
+            Action::Change => vec![],
+            Action::Delete if role.is_container() => vec![Self::DeletesContainer],
+            Action::Delete if role == Role::Claim => vec![Self::DeletesClaim],
+            Action::Delete if version.has_finalizers => vec![Self::SkipsFinalizers],
+            Action::Delete => vec![],
+            Action::Restore => Self::of_restore(change),
         };
-        [warning, (change.earlier.is_some() && !version.is_readable).then_some(Self::Unreadable)]
+        if change.earlier.is_some() && !version.is_readable() {
+            warnings.push(Self::Unreadable);
+        }
+        warnings
+    }
+
+    fn of_restore(change: &Change) -> Vec<Self> {
+        let version = change.version();
+        match change.role() {
+            Role::Namespace | Role::Definition if change.cancels_deletion() => {
+                vec![Self::CancelsDeletion]
+            }
+            Role::Namespace | Role::Definition => vec![],
+            Role::Volume if version.is_erased_with_claim => vec![Self::Volume, Self::ErasedVolume],
+            Role::Claim | Role::Volume => vec![Self::Volume],
+            Role::Pod | Role::Job if version.outcome.is_some() => vec![],
+            Role::Pod if change.is_stopping => vec![Self::Pod, Self::StoppingPod],
+            Role::Pod => vec![Self::Pod],
+            Role::Job => vec![Self::Job],
+            _ if version.is_load_balancer => vec![Self::LoadBalancer],
+            _ if version.has_finalizers => vec![Self::Finalized],
+            _ => vec![],
+        }
     }
 }
 
 /// Warnings with their objects.
-#[derive(Default)]
-pub(super) struct Warnings(BTreeMap<Warning, BTreeSet<ObjectId>>);
+#[derive(Clone, Default)]
+pub(super) struct Warnings {
+    objects: BTreeMap<Warning, BTreeSet<ObjectId>>,
+}
 
 impl Warnings {
     pub(super) fn add(&mut self, warning: Warning, id: &ObjectId) {
-        self.0.entry(warning).or_default().insert(id.clone());
+        self.objects.entry(warning).or_default().insert(id.clone());
     }
 
-    /// Returns one sentence for each kind of warning.
+    /// Adds what the user must know about each of these changes.
+    pub(super) fn add_consequences(&mut self, changes: &[Change]) {
+        for change in changes {
+            for warning in Warning::of_change(change) {
+                self.add(warning, &change.id);
+            }
+        }
+    }
+
+    /// Returns one sentence for each warning.
     pub(super) fn describe(&self) -> Vec<String> {
-        let describe = |(warning, objects): (&Warning, &BTreeSet<ObjectId>)| {
-            let (first, text) = (objects.first()?, warning.text());
-            Some(match objects.len() - 1 {
-                0 => format!("{first}: {text}"),
-                others => format!("{first} and {others} more: {text}"),
-            })
-        };
-        self.0.iter().filter_map(describe).collect()
+        let mut sentences = Vec::new();
+        for (warning, objects) in self.objects.iter().take(SENTENCES_MAX) {
+            // Objects that are not in the list of changes can be in any namespace.
+            let name =
+                if warning.named_max() > 1 { ObjectId::describe } else { ObjectId::to_string };
+            let names = Vec::from_iter(objects.iter().map(name));
+            sentences.push(format!("{}: {}", list(&names, warning.named_max()), warning.text()));
+        }
+        if self.objects.len() > SENTENCES_MAX {
+            sentences.push(format!("and {} more warnings", self.objects.len() - SENTENCES_MAX));
+        }
+        sentences
     }
 }
 
-/// Describes the consequences of changes. `delay` is the time that the garbage collector may still need.
-pub(super) fn of_changes(changes: &[Change], delay: Duration) -> Vec<String> {
-    let mut warnings = Warnings::default();
-    for change in changes {
-        for warning in Warning::of_change(change).into_iter().flatten() {
-            warnings.add(warning, &change.id);
-        }
+/// Joins the first names, and counts the others.
+pub(super) fn list(names: &[String], shown_max: usize) -> String {
+    let (shown, others) = names.split_at(names.len().min(shown_max));
+    match others.len() {
+        0 => shown.join(", "),
+        count => format!("{} and {count} more", shown.join(", ")),
     }
-    let mut sentences = warnings.describe();
-    if let seconds @ 1.. = delay.as_secs() {
-        let consequence = match delay > DELAY_MAX {
-            true => "and would delete restored objects; wait, or restart kube-controller-manager",
-            false => "so the undo waits for it",
+}
+
+/// Returns the warnings for an undo that writes to the store itself, and not through `kubectl`.
+pub(super) fn of_direct_writes(collector_delay: Duration) -> Vec<String> {
+    let mut sentences = Vec::new();
+    let seconds = collector_delay.as_secs();
+    if seconds > 0 {
+        let consequence = if collector_delay > COLLECTOR_DELAY_MAX {
+            "and would delete restored objects; wait, or restart kube-controller-manager"
+        } else {
+            "so the undo waits for it"
         };
         sentences.push(format!(
             "the garbage collector may need {seconds} s more for the deletion, {consequence}"
         ));
     }
-    sentences.extend(changes.first().map(|_| BYPASS.to_owned()));
+    let bypass =
+        "the undo writes directly to the store, so admission and RBAC of Kubernetes are bypassed";
+    sentences.push(bypass.to_owned());
     sentences
 }

@@ -117,6 +117,14 @@ pub(super) static ROUTES: &[Row] = &[
         .route(Keys)
         .job()
         .listed("", "give Kubernetes objects their earlier state"),
+    row!("/v1/kube/manifests", POST(get_kube_manifests, kube::undo::manifests, Read, Backup))
+        .route(Keys)
+        .job()
+        .listed("", "the same undo as YAML for kubectl apply; writes nothing"),
+    row!("/v1/kube/readiness", GET(get_kube_readiness, kube::readiness::get, Read))
+        .route(Keys)
+        .computing()
+        .listed("", "whether the workloads in a ?namespace= run"),
     row!("/v1/txn", POST(run_transaction, transaction::execute, AnyPermission, Writes))
         .route(Transaction)
         .listed("", "transaction with conditions"),

@@ -42,6 +42,25 @@ impl Scope {
     }
 }
 
+/// The options that select objects by their content.
+#[derive(Debug, Default, Args)]
+pub(super) struct Content {
+    /// Select the objects with these labels, such as app=web or 'tier in (a,b)'
+    #[arg(short = 'l', long, value_name = "LABELS")]
+    selector: Option<String>,
+    /// Select the objects of this Helm release
+    #[arg(long, value_name = "NAME")]
+    release: Option<String>,
+}
+
+impl Content {
+    pub(super) fn restrict(&self, mut objects: KubeObjects) -> KubeObjects {
+        objects.labels.clone_from(&self.selector);
+        objects.release.clone_from(&self.release);
+        objects
+    }
+}
+
 /// A kind, or one object.
 struct Item<'a> {
     kind: &'a str,

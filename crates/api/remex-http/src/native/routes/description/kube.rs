@@ -8,7 +8,9 @@ use super::parameters::{CONSISTENCY, CURSOR, LIMIT, Parameter, SHOW_SECRETS};
 use crate::native::objects::ObjectIdBody;
 use crate::native::routes::kube::changes::{DiffBody, LogBody};
 use crate::native::routes::kube::objects::ObjectPageBody;
-use crate::native::routes::kube::undo::{UndoBody, UndoRequestBody};
+use crate::native::routes::kube::readiness::ReadinessBody;
+use crate::native::routes::kube::undo::request::UndoRequestBody;
+use crate::native::routes::kube::undo::response::{ManifestsBody, UndoBody};
 
 const SELECTION: &[Parameter] = &[
     Parameter(
@@ -64,13 +66,7 @@ pub(super) fn describe(api: &mut Api) {
         .errors(KEY_ERRORS)
         .errors(REVISION_ERRORS)
         .errors(&[KeyNotFound]);
-    api.add("undo_kube_changes", "Give an object, a kind or a namespace its earlier state")
-        .details("The request bypasses admission and RBAC, writes several revisions, and can take minutes.")
-        .body::<UndoRequestBody>()
-        .json::<UndoBody<'_>>(200, "The changes, and whether they were written.")
-        .errors(KEY_ERRORS)
-        .errors(REVISION_ERRORS)
-        .errors(&[KeyNotFound, RevisionMismatch, ValueTooLarge]);
+    describe_undo(api);
     api.add("diff_kube_objects", "Compare Kubernetes objects at two moments")
         .details("Without `from`, the response shows the last change of the log. Send a cursor together with the other parameters.")
         .query(SELECTION)
@@ -83,4 +79,38 @@ pub(super) fn describe(api: &mut Api) {
         .errors(KEY_ERRORS)
         .errors(REVISION_ERRORS)
         .errors(&[KeyNotFound]);
+}
+
+fn describe_undo(api: &mut Api) {
+    api.add("undo_kube_changes", "Give objects their earlier state, or take back one change")
+        .details("The request bypasses admission and RBAC, writes several revisions, and can take minutes.")
+        .body::<UndoRequestBody>()
+        .json::<UndoBody<'_>>(200, "The changes, and whether they were written.")
+        .errors(KEY_ERRORS)
+        .errors(REVISION_ERRORS)
+        .errors(&[KeyNotFound, RevisionMismatch, ValueTooLarge]);
+    api.add("get_kube_manifests", "Get an undo as manifests for kubectl")
+        .details("The request has the body of an undo, and writes nothing.")
+        .body::<UndoRequestBody>()
+        .json::<ManifestsBody<'_>>(200, "The manifests, and what they cannot do.")
+        .errors(KEY_ERRORS)
+        .errors(REVISION_ERRORS)
+        .errors(&[KeyNotFound]);
+    api.add("get_kube_readiness", "Check whether the workloads in a namespace run")
+        .query(&[
+            Parameter("namespace", Text("shop"), "The namespace. It is required."),
+            Parameter(
+                "kind",
+                Text("deployment"),
+                "Select these workloads, Pods or claims. The default is all workloads.",
+            ),
+            Parameter("name", Opaque, "Select this object of the kind."),
+            Parameter(
+                "etcd_prefix",
+                Text("/registry"),
+                "The option `--etcd-prefix` of the API server.",
+            ),
+        ])
+        .json::<ReadinessBody<'_>>(200, "The state of each object.")
+        .errors(KEY_ERRORS);
 }

@@ -2,4 +2,5 @@
 
 pub(super) mod changes;
 pub(super) mod objects;
+pub(super) mod readiness;
 pub(super) mod undo;

@@ -1,4 +1,7 @@
-//! The rules of an undo on a real node. The judge `kubernetes-undo` tests them against the controllers.
+//! The rules of an undo on a real node. The judges `kubernetes-undo` and `kubelet-undo` test them against Kubernetes.
+
+mod harm;
+mod selection;
 
 use remex_model::{Caller, Get, ReadOptions, Write};
 use remex_testkit::embedded::Cluster;
@@ -7,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::object::MAGIC;
-use crate::object::wire::Wire;
+use crate::object::wire::{Wire, encode};
 
 const SHOP: &str = "namespaces/shop";
 const WEB: &str = "deployments/shop/web";
@@ -101,24 +104,53 @@ fn deleting(uid: &str) -> Value {
 }
 
 fn protobuf(version: &str, kind: &str, fields: &[(u64, Wire<'_>)]) -> Vec<u8> {
-    let pair =
-        |one: &[u8], two: &[u8]| edit::encode(&[(1, Wire::Bytes(one)), (2, Wire::Bytes(two))]);
-    [MAGIC, &pair(&pair(version.as_bytes(), kind.as_bytes()), &edit::encode(fields))].concat()
+    let pair = |one: &[u8], two: &[u8]| encode(&[(1, Wire::Bytes(one)), (2, Wire::Bytes(two))]);
+    [MAGIC, &pair(&pair(version.as_bytes(), kind.as_bytes()), &encode(fields))].concat()
 }
 
 /// `objects` is empty for the whole namespace.
 fn undo(objects: &str, to: u64) -> Undo {
     let mut words = objects.split_terminator('/').map(str::to_owned);
     let (kind, name, namespace) = (words.next(), words.next(), Some("shop".to_owned()));
-    let selector = Selector { kind, name, namespace, ..Selector::default() };
-    Undo { selector, to: to.into(), backup: None, if_revision: None, keeps_deleting: false }
+    undo_of(Selector { kind, name, namespace, ..Selector::default() }, to)
+}
+
+fn undo_of(selector: Selector, to: u64) -> Undo {
+    Undo {
+        target: Target::Since { selector, to: to.into() },
+        if_revision: None,
+        options: Options::default(),
+    }
+}
+
+fn in_shop() -> Selector {
+    Selector { namespace: Some("shop".to_owned()), ..Selector::default() }
+}
+
+fn skipping_conflicts(undo: Undo) -> Undo {
+    Undo { options: Options { skips_conflicts: true, ..undo.options }, ..undo }
+}
+
+/// A workload or a Pod of the application `app`.
+fn workload(uid: &str, app: &str, pod: Value) -> Value {
+    let template = json!({"metadata": {"labels": {"app": app}}, "spec": pod});
+    object(uid, json!({"selector": {"matchLabels": {"app": app}}, "template": template}))
+}
+
+fn running_pod(uid: &str, app: &str, spec: Value) -> Value {
+    let mut pod =
+        with_metadata(owned(uid, "apps/v1", "ReplicaSet", app), "labels", json!({"app": app}));
+    pod["spec"] = spec;
+    pod["status"] =
+        json!({"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]});
+    pod
 }
 
 /// Returns the changes in the order of their writes, with `|` for a pause.
 fn order(plan: &Plan) -> String {
     let describe = |change: &Change| format!("{} {}", change.action().as_str(), change.id);
     let describe_wave = |wave: &Vec<_>| Vec::from_iter(wave.iter().map(describe)).join(", ");
-    Vec::from_iter(order::waves(&plan.changes).iter().map(describe_wave)).join(" | ")
+    Vec::from_iter(write::order::waves(&plan.changes).iter().map(describe_wave)).join(" | ")
 }
 
 fn warns(plan: &Plan, text: &str) -> bool {
@@ -144,7 +176,10 @@ async fn owners_precede_dependents_and_the_namespace_comes_last() {
         assert!(warns(&plan, "admission and RBAC"));
     }
     let plan = store.plan("deploy/web", to).await.unwrap();
-    assert_eq!(order(&plan), "restore deployment/web, restore namespace/shop");
+    assert_eq!(
+        order(&plan),
+        "restore deployment/web, restore replicaset/a | restore namespace/shop"
+    );
     assert_eq!(store.plan("events", to).await.unwrap_err().code, ErrorCode::BadRequest);
     assert_eq!(store.plan("deploy/wbe", to).await.unwrap_err().code, ErrorCode::KeyNotFound);
 }
@@ -152,8 +187,8 @@ async fn owners_precede_dependents_and_the_namespace_comes_last() {
 #[tokio::test]
 async fn rollout_is_left_to_the_controller_and_gets_a_new_generation() {
     fn as_protobuf(number: u64) -> Vec<u8> {
-        let metadata = edit::encode(&[(5, Wire::Bytes(b"web")), (7, Wire::Number(number))]);
-        let first = edit::encode(&[(1, Wire::Number(number))]);
+        let metadata = encode(&[(5, Wire::Bytes(b"web")), (7, Wire::Number(number))]);
+        let first = encode(&[(1, Wire::Number(number))]);
         let fields = [(1, &metadata), (2, &first), (3, &first)].map(|it| (it.0, Wire::Bytes(it.1)));
         protobuf("apps/v1", "Deployment", &fields)
     }
@@ -192,7 +227,10 @@ async fn moment_during_a_deletion_stands_for_the_state_before_it() {
     }
     let before = store.undo("", to).await;
     assert_eq!(store.get(SHOP).await, object("shop", json!({})));
-    let back = Undo { keeps_deleting: true, ..undo("", before) };
+    let back = Undo {
+        options: Options { keeps_deleting: true, ..Options::default() },
+        ..undo("", before)
+    };
     store.apply(&back.plan(&store.call).await.unwrap()).await.unwrap();
     assert_eq!((store.get(SHOP).await, store.get(WEB).await), (deleting("shop"), Value::Null));
 }
@@ -275,17 +313,16 @@ async fn definition_and_resources_return_together_also_from_a_backup() {
     }
     store.delete(&[WIDGETS, widget, part]).await;
     let crd = "restore customresourcedefinition/widgets.example.com";
-    for (objects, expected) in [
-        ("widget", format!("restore widgets.example.com/a, {crd}")),
-        ("crd/widgets.example.com", format!("restore widgets.example.com/a, {crd}")),
-        ("cm/b", format!("{crd} | restore widgets.example.com/a, restore configmap/b")),
-    ] {
+    let expected = format!("{crd} | restore widgets.example.com/a, restore configmap/b");
+    for objects in ["widget", "crd/widgets.example.com", "cm/b"] {
         assert_eq!(order(&store.plan(objects, to).await.unwrap()), expected);
         let mut undo = undo(objects, 1);
-        undo.backup = Some(extract(&backup, Revision(2), &undo.selector, false).await.unwrap());
+        let selector = undo.target.selector().clone();
+        let extract = extract(&backup, Revision(2), &selector, false).await.unwrap();
+        undo.target = Target::Backup { selector, extract, to: Revision(2) };
         assert_eq!(order(&undo.plan(&store.call).await.unwrap()), expected);
     }
-    let missing = extract(&backup, Revision(2), &undo("secrets", 1).selector, false).await;
+    let missing = extract(&backup, Revision(2), undo("secrets", 1).target.selector(), false).await;
     assert_eq!(missing.unwrap_err().code, ErrorCode::KeyNotFound);
 }
 
@@ -352,8 +389,11 @@ async fn replacement_that_appears_during_the_undo_stays_and_is_reported() {
     let plan = store.plan("", to).await.unwrap();
     let writer = Writer::prepare(&store.call, &plan).await.unwrap();
     store.put(replicas, owned("new", "apps/v1", "Deployment", "web")).await;
-    let (_, warnings) = writer.write().await.unwrap();
-    assert!(warnings[0].contains("and 1 more: left out"), "{warnings:?}");
+    let warnings = writer.write().await.unwrap().warnings;
+    assert!(
+        warnings[0].starts_with("pod/a in shop, replicaset/a in shop: left out"),
+        "{warnings:?}"
+    );
     assert_eq!(store.get(replicas).await["metadata"]["uid"], "new");
     assert_eq!(store.bytes("pods/shop/a").await, None);
 }

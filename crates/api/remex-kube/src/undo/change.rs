@@ -1,0 +1,118 @@
+//! [`Change`]: what an undo does with one object.
+
+use std::sync::Arc;
+
+use remex_model::Key;
+
+use super::facts::{Role, Version};
+use crate::{ObjectId, Registry};
+
+/// What an undo does with an object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Action {
+    /// The object gets its earlier fields.
+    Change,
+    /// The object did not exist yet.
+    Delete,
+    /// The object is deleted, or is being deleted.
+    Restore,
+}
+
+impl Action {
+    /// Returns the name in the API.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Change => "change",
+            Self::Delete => "delete",
+            Self::Restore => "restore",
+        }
+    }
+}
+
+/// The change of one object. At least one of its two versions exists.
+#[derive(Clone, Debug)]
+pub struct Change {
+    /// The object.
+    pub id: ObjectId,
+    /// Its key.
+    pub key: Key,
+    /// Why the undo includes an object that the request does not select.
+    pub reason: Option<String>,
+    /// The object as it is stored now.
+    pub(super) current: Option<Arc<Version>>,
+    /// The object as it will be stored. The planner may have edited the stored version, for example its status.
+    pub(super) earlier: Option<Arc<Version>>,
+    /// The owners that the undo restores too.
+    pub(super) owners: Vec<ObjectId>,
+    /// The objects that the undo restores too, and that must exist before this one starts its Pods.
+    pub(super) uses: Vec<ObjectId>,
+    /// The claim of a volume, or the Service of an address. It is written first, because this object is released without it.
+    pub(super) holder: Option<ObjectId>,
+    /// Whether this is a Pod that its kubelet is stopping. It can return only after it has gone.
+    pub(super) is_stopping: bool,
+}
+
+impl Change {
+    pub(super) fn new(
+        id: &ObjectId,
+        registry: &Registry,
+        current: Option<Arc<Version>>,
+        earlier: Option<Arc<Version>>,
+    ) -> Self {
+        Self {
+            id: id.clone(),
+            key: registry.key(id),
+            reason: None,
+            current,
+            earlier,
+            owners: Vec::new(),
+            uses: Vec::new(),
+            holder: None,
+            is_stopping: false,
+        }
+    }
+
+    /// Returns what happens to the object.
+    pub fn action(&self) -> Action {
+        match (&self.current, &self.earlier) {
+            (_, None) => Action::Delete,
+            (None, Some(_)) => Action::Restore,
+            (Some(current), Some(earlier)) if current.is_deleting && !earlier.is_deleting => {
+                Action::Restore
+            }
+            (Some(_), Some(_)) => Action::Change,
+        }
+    }
+
+    /// Returns the kind of the object, such as `Deployment`.
+    pub fn kind(&self) -> &str {
+        let resource = &self.id.resource;
+        resource.kind().or(self.version().kind.as_deref()).unwrap_or(resource.plural())
+    }
+
+    /// Returns the version that is written or deleted.
+    pub(super) fn version(&self) -> &Arc<Version> {
+        self.earlier.as_ref().or(self.current.as_ref()).expect("one side of a change exists")
+    }
+
+    pub(super) fn role(&self) -> Role {
+        Role::of(&self.id.resource)
+    }
+
+    /// Returns whether the object still exists, and only loses its `deletionTimestamp`.
+    pub(super) fn cancels_deletion(&self) -> bool {
+        self.current.is_some() && self.action() == Action::Restore
+    }
+
+    /// Returns whether the object is data that returns before its owners.
+    ///
+    /// The controller of an owner would at once create an empty claim or a new password in its place. But the garbage collector
+    /// would delete an object whose owner is missing. So the object is first written without its owners, and gets them at the end.
+    pub(super) fn precedes_owners(&self) -> bool {
+        let is_data = matches!(self.role(), Role::Claim | Role::Secret);
+        // A token is deleted if its service account is missing, whatever its `ownerReferences` say.
+        let has_account =
+            self.owners.iter().any(|owner| Role::of(&owner.resource) == Role::ServiceAccount);
+        is_data && !has_account && !self.owners.is_empty() && self.action() == Action::Restore
+    }
+}

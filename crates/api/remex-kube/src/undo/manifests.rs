@@ -1,0 +1,258 @@
+//! [`Plan::manifests`]: the changes of a plan as YAML for `kubectl apply`.
+//!
+//! The API server then creates new objects with new UIDs. So a manifest loses everything that the API server assigns or that
+//! refers to an old UID, and the objects that controllers make from others have no manifest.
+
+use std::collections::BTreeSet;
+
+use remex_model::{Error, ErrorCode};
+use remex_ops::{Call, compute};
+use serde_json::{Value, json};
+
+use super::facts::{Role, Version, automatic};
+use super::pods::is_safe_in_a_shell;
+use super::read::{Reader, Source};
+use super::warnings::{Warning, Warnings};
+use super::{Action, Change, Plan};
+use crate::object::LAST_APPLIED;
+use crate::to_yaml;
+
+/// Maximum size of the YAML.
+const YAML_BYTES_MAX: usize = 64 << 20;
+/// Maximum number of sentences about deletions.
+const DELETIONS_MAX: usize = 100;
+
+const ASSIGNED_METADATA: [&str; 8] = [
+    "uid",
+    "resourceVersion",
+    "generation",
+    "creationTimestamp",
+    "deletionTimestamp",
+    "deletionGracePeriodSeconds",
+    "managedFields",
+    "selfLink",
+];
+const ASSIGNED_ANNOTATIONS: [&str; 5] = [
+    LAST_APPLIED,
+    "deployment.kubernetes.io/revision",
+    "kubernetes.io/service-account.uid",
+    // With these two, Kubernetes would consider a new claim lost instead of binding it.
+    "pv.kubernetes.io/bind-completed",
+    "pv.kubernetes.io/bound-by-controller",
+];
+/// The API server puts the UID of a Job into these labels, and refuses other values.
+const JOB_LABELS: [&str; 2] = ["controller-uid", "batch.kubernetes.io/controller-uid"];
+
+/// What `kubectl` needs for an undo.
+#[derive(Debug, Default)]
+pub struct Manifests {
+    /// The documents, in the order in which they should be applied.
+    pub yaml: String,
+    /// Their number.
+    pub count: usize,
+    /// What `kubectl apply` cannot do.
+    pub warnings: Vec<String>,
+}
+
+impl Plan {
+    /// Returns the manifests of a plan that was made with [`Options::is_for_kubectl`](super::Options::is_for_kubectl).
+    /// A masked Secret would replace the real values, so without `shows_secrets` the Secrets are left out.
+    ///
+    /// # Errors
+    /// [`ErrorCode::RequestTooLarge`] if the YAML is too large. See also [`Call::get`].
+    pub async fn manifests(&self, call: &Call, shows_secrets: bool) -> Result<Manifests, Error> {
+        let mut changes = self.changes.clone();
+        // A released volume still names the UID of its old claim, so it needs a manifest although it has not changed.
+        let call = call.clone().with_follow_up(true);
+        let registry = &self.selection.registry;
+        let mut reader = Reader::new(Source::Store(&call), registry, self.revision);
+        let planned = BTreeSet::from_iter(self.changes.iter().map(|change| &change.id));
+        let claims = self
+            .changes
+            .iter()
+            .filter(|change| change.role() == Role::Claim && change.current.is_none());
+        for id in claims.flat_map(|claim| claim.version().attachments()) {
+            if let Some(volume) = reader.get(&id).await?
+                && !planned.contains(&id)
+            {
+                changes.push(Change::new(&id, registry, Some(volume.clone()), Some(volume)));
+            }
+        }
+        compute(move || write_manifests(changes, shows_secrets)).await?
+    }
+}
+
+fn write_manifests(mut changes: Vec<Change>, shows_secrets: bool) -> Result<Manifests, Error> {
+    changes.retain(is_made_by_a_user);
+    changes.sort_by_key(|change| rank(change.role()));
+    let new_claims =
+        changes.iter().filter(|change| change.role() == Role::Claim && change.current.is_none());
+    let rebound = BTreeSet::from_iter(new_claims.flat_map(|claim| claim.version().attachments()));
+    let mut manifests = Manifests::default();
+    let mut warnings = Warnings::default();
+    let mut deletions = Vec::new();
+    for change in &changes {
+        if change.action() == Action::Delete {
+            deletions.push(describe_deletion(change));
+            continue;
+        }
+        if let Some(reason) = find_obstacle(change, shows_secrets) {
+            warnings.add(Warning::LeftOut(reason.to_owned()), &change.id);
+            continue;
+        }
+        let mut manifest = to_manifest(change.version(), change);
+        if rebound.contains(&change.id)
+            && let Some(Value::Object(claim)) = manifest.pointer_mut("/spec/claimRef")
+        {
+            claim.insert("uid".to_owned(), Value::Null);
+            claim.insert("resourceVersion".to_owned(), Value::Null);
+        }
+        if change.cancels_deletion() {
+            warnings.add(Warning::StillDeleting, &change.id);
+        } else if let Some(current) = &change.current {
+            let keeps_items = remove_newer_fields(&mut manifest, &to_manifest(current, change));
+            if keeps_items || current.is_immutable {
+                warnings.add(Warning::NeedsReplace, &change.id);
+            }
+        } else if change.role() == Role::Definition {
+            warnings.add(Warning::NeedsSecondApply, &change.id);
+        }
+        manifests.yaml.push_str("---\n");
+        manifests.yaml.push_str(&to_yaml(&manifest));
+        manifests.count += 1;
+        if manifests.yaml.len() > YAML_BYTES_MAX {
+            let detail = format!("the manifests have more than {} MiB", YAML_BYTES_MAX >> 20);
+            return Err(Error::new(ErrorCode::RequestTooLarge, detail)
+                .hint("select fewer objects at a time"));
+        }
+    }
+    manifests.warnings = warnings.describe();
+    if deletions.len() > DELETIONS_MAX {
+        let others = deletions.split_off(DELETIONS_MAX).len();
+        deletions.push(format!("and {others} more objects to delete, which a dry run lists"));
+    }
+    manifests.warnings.extend(deletions);
+    Ok(manifests)
+}
+
+/// Returns false for the objects that Kubernetes or an operator makes from others.
+fn is_made_by_a_user(change: &Change) -> bool {
+    let version = change.version();
+    let follows_owner =
+        version.controller().is_some() && !change.owners.is_empty() && !change.precedes_owners();
+    match change.role() {
+        Role::IpAddress => false,
+        // Only a Service without a selector holds its Endpoints.
+        Role::Endpoints if change.action() == Action::Restore => change.holder.is_some(),
+        _ => !version.is_derived() && !follows_owner && !automatic::is_maintained(&change.id),
+    }
+}
+
+/// `kubectl` applies the documents in their order. Data comes before the workloads, which would otherwise create their own.
+fn rank(role: Role) -> u8 {
+    match role {
+        Role::Namespace | Role::Definition => 0,
+        Role::ServiceAccount => 1,
+        Role::Volume => 2,
+        Role::Claim | Role::ConfigMap | Role::Secret | Role::Service => 3,
+        Role::Extension => 6,
+        Role::Pod | Role::CronJob => 5,
+        _ if role.is_workload() => 5,
+        _ => 4,
+    }
+}
+
+/// Returns why an object gets no manifest.
+fn find_obstacle(change: &Change, shows_secrets: bool) -> Option<&'static str> {
+    if change.role() == Role::Secret && !shows_secrets {
+        return Some(
+            "its values would be visible; write to a file or a pipe, or add --show-secrets",
+        );
+    }
+    if change.current.is_none() && change.version().outcome.is_some() {
+        return Some("it has finished, and would run again");
+    }
+    None
+}
+
+/// Returns one version of the object of a change, without the fields that a user does not write.
+fn to_manifest(version: &Version, change: &Change) -> Value {
+    let mut json = version.json();
+    remove(&mut json, "", &["status"]);
+    remove(&mut json, "/metadata", &ASSIGNED_METADATA);
+    remove(&mut json, "/metadata/annotations", &ASSIGNED_ANNOTATIONS);
+    // A restored owner gets a new UID, so the garbage collector would delete an object that names the old one.
+    if !change.owners.is_empty() {
+        remove(&mut json, "/metadata", &["ownerReferences"]);
+    }
+    let is_created = change.current.as_ref().is_none_or(|current| current.is_deleting);
+    match version.role() {
+        Role::Job if is_created && json["spec"]["manualSelector"] != true => {
+            remove(&mut json, "/spec", &["selector"]);
+            remove(&mut json, "/metadata/labels", &JOB_LABELS);
+            remove(&mut json, "/spec/template/metadata/labels", &JOB_LABELS);
+        }
+        // The scheduler chooses the Node again, and the API server refuses these containers in a new Pod.
+        Role::Pod if is_created => remove(&mut json, "/spec", &["nodeName", "ephemeralContainers"]),
+        // A token is valid only for the UID of its account, so a controller must issue a new one.
+        Role::Secret if json["type"] == "kubernetes.io/service-account-token" => {
+            remove(&mut json, "", &["data"])
+        }
+        _ => {}
+    }
+    json
+}
+
+fn remove(json: &mut Value, parent: &str, names: &[&str]) {
+    if let Some(Value::Object(members)) = json.pointer_mut(parent) {
+        members.retain(|name, _| !names.contains(&name.as_str()));
+    }
+}
+
+/// `kubectl apply` keeps a field that the manifest lacks, but removes one that is null. So each field that only `current` has
+/// becomes null. Returns true if a list of `current` has a further item, which this cannot remove.
+fn remove_newer_fields(manifest: &mut Value, current: &Value) -> bool {
+    let mut keeps_items = false;
+    match (manifest, current) {
+        (Value::Object(earlier), Value::Object(current)) => {
+            for (name, value) in current {
+                match earlier.get_mut(name) {
+                    Some(field) => keeps_items |= remove_newer_fields(field, value),
+                    // A map as a whole can have further keys that Kubernetes owns, such as annotations.
+                    None if matches!(name.as_str(), "annotations" | "labels") => {
+                        let mut map = json!({});
+                        remove_newer_fields(&mut map, value);
+                        earlier.insert(name.clone(), map);
+                    }
+                    None => drop(earlier.insert(name.clone(), Value::Null)),
+                }
+            }
+        }
+        // `kubectl` merges the lists of objects item by item, and replaces most others as a whole.
+        (Value::Array(earlier), Value::Array(current)) => {
+            for item in current.iter().filter(|item| item.is_object()) {
+                let is_same = |other: &&mut Value| match item.get("name") {
+                    Some(name) => other["name"] == *name,
+                    None => **other == *item,
+                };
+                keeps_items |= match earlier.iter_mut().find(is_same) {
+                    Some(other) => remove_newer_fields(other, item),
+                    None => true,
+                };
+            }
+        }
+        _ => {}
+    }
+    keeps_items
+}
+
+fn describe_deletion(change: &Change) -> String {
+    let id = &change.id;
+    let mut words = vec![id.to_string()];
+    words.extend(id.namespace.clone());
+    let mut sentence = format!("{} is newer, and a manifest cannot delete it", id.describe());
+    if words.iter().all(|word| is_safe_in_a_shell(word)) {
+        sentence.push_str(&format!(": kubectl delete {}", words.join(" -n ")));
+    }
+    sentence
+}

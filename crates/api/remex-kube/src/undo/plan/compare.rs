@@ -1,0 +1,268 @@
+//! Compares the two versions of one object, and decides between a change, no change and leaving it out.
+
+use std::sync::Arc;
+
+use remex_model::{Error, ErrorCode};
+use remex_ops::compute;
+use serde_json::Value;
+
+use super::{Planner, Sides};
+use crate::object::{Draft, LAST_APPLIED};
+use crate::undo::facts::automatic::{self, Settings};
+use crate::undo::facts::{BOOKKEEPING, Role, Version};
+use crate::undo::warnings::Warning;
+use crate::{ObjectId, Resource};
+
+impl Planner<'_> {
+    /// Adds the change of an object if it differs. `reason` is set if the user has not selected the object.
+    pub(super) async fn compare(
+        &mut self,
+        id: &ObjectId,
+        reason: Option<String>,
+    ) -> Result<(), Error> {
+        if self.changes.contains_key(id) || self.is_excluded(id) {
+            return Ok(());
+        }
+        let Some(sides) = self.read_for_goal(id).await? else { return Ok(()) };
+        if let Some(earlier) = &sides.earlier
+            && earlier.is_deleting
+            && self.earlier.skips_deletions
+        {
+            return self.refuse_always_deleting(id);
+        }
+        let is_needed = match (&sides.current, &sides.earlier) {
+            (None, None) => false,
+            (None, Some(_)) => true,
+            (Some(current), None) => self.may_delete(current).await?,
+            (Some(current), Some(earlier)) if !self.counts_as_same(current, earlier) => {
+                return self.compare_with_newer_object(current, earlier).await;
+            }
+            (Some(current), Some(earlier)) => self.may_change(current, earlier).await?,
+        };
+        if is_needed {
+            self.add(id, reason, sides);
+        }
+        Ok(())
+    }
+
+    /// Reads both versions. For the undo of one entry, the earlier version also gets the later changes of the object.
+    /// Returns `None` if the object must stay as it is.
+    async fn read_for_goal(&mut self, id: &ObjectId) -> Result<Option<Sides>, Error> {
+        let sides = self.read(id).await?;
+        let Some(entry) = self.goal.entry else { return Ok(Some(sides)) };
+        if !self.is_named(id) {
+            return Ok(Some(sides));
+        }
+        let after = self.current.read(id, entry).await?;
+        let Some(after) = after.filter(|version| !version.is_deleting) else {
+            // The entry is a deletion. If the object is back, its later changes are no part of the entry.
+            let is_back = match (&sides.current, &sides.earlier) {
+                (Some(current), Some(earlier)) => {
+                    !current.is_deleting && current.is_same_object(earlier)
+                }
+                _ => false,
+            };
+            return Ok(if is_back { None } else { Some(sides) });
+        };
+        let current = sides.current.filter(|current| current.is_same_object(&after));
+        let Some(before) = sides.earlier else {
+            // The entry has created the object. Another object with its name is not ours to delete.
+            if current.as_ref().is_some_and(|current| !current.has_content_of(&after)) {
+                self.warnings.add(Warning::ChangedSince, id);
+            }
+            return Ok(Some(Sides { current, earlier: None }));
+        };
+        let Some(current) = current.filter(|current| !current.is_deleting) else {
+            self.leave_out_conflict(
+                id,
+                format!("{} was deleted after revision {entry}", id.describe()),
+            );
+            return Ok(None);
+        };
+        let newest = Arc::clone(&current);
+        match compute(move || revert(&newest, &after, before)).await? {
+            Ok(reverted) => Ok(Some(Sides { current: Some(current), earlier: Some(reverted) })),
+            Err(field) => {
+                let reason = format!(
+                    "{field} of {} was changed again after revision {entry}",
+                    id.describe()
+                );
+                self.leave_out_conflict(id, reason);
+                Ok(None)
+            }
+        }
+    }
+
+    /// The history has no version of the object from before its deletion began.
+    fn refuse_always_deleting(&mut self, id: &ObjectId) -> Result<(), Error> {
+        if Role::of(&id.resource).is_container() || self.is_named(id) {
+            let detail = format!("{id} is being deleted in all its stored versions");
+            return Err(Error::new(ErrorCode::Compacted, detail));
+        }
+        self.leave_out_because(id, "all stored versions have a deletionTimestamp");
+        Ok(())
+    }
+
+    fn counts_as_same(&self, current: &Version, earlier: &Version) -> bool {
+        // `kubectl apply` knows objects only by their names. But it cannot give a claim another volume.
+        let is_name_enough = self.goal.options.is_for_kubectl
+            && current.role() != Role::Claim
+            && !current.replaces(earlier);
+        is_name_enough || current.is_same_object(earlier)
+    }
+
+    /// Decides about an object that did not exist yet.
+    async fn may_delete(&mut self, current: &Version) -> Result<bool, Error> {
+        if self.goal.options.restores_only {
+            return Ok(false);
+        }
+        if !current.is_automatic || self.is_named(&current.id) {
+            return Ok(true);
+        }
+        // Kubernetes would only create it again, unless its namespace goes too.
+        let Some(namespace) = current.id.namespace.as_ref().map(ObjectId::namespace) else {
+            return Ok(false);
+        };
+        Ok(!self.is_excluded(&namespace) && self.earlier.get(&namespace).await?.is_none())
+    }
+
+    /// Decides about an object that exists at both moments.
+    async fn may_change(
+        &mut self,
+        current: &Arc<Version>,
+        earlier: &Arc<Version>,
+    ) -> Result<bool, Error> {
+        let id = &current.id;
+        if current.has_content_of(earlier) {
+            return Ok(false);
+        }
+        if !current.is_deleting && (self.goal.options.restores_only || automatic::is_maintained(id))
+        {
+            return Ok(false);
+        }
+        if current.binding.is_some() && earlier.binding.is_none() {
+            if !current.is_derived() {
+                self.leave_out_because(id, "the binding to a node, volume or claim would be lost");
+            }
+            return Ok(false);
+        }
+        if matches!(current.role(), Role::Claim | Role::Volume | Role::Node) {
+            let versions = [Arc::clone(current), Arc::clone(earlier)];
+            if let Some(reason) = compute(move || find_one_way_change(&versions)).await? {
+                self.leave_out_because(id, reason);
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Decides about an object whose name belongs to another object now.
+    async fn compare_with_newer_object(
+        &mut self,
+        newer: &Arc<Version>,
+        earlier: &Arc<Version>,
+    ) -> Result<(), Error> {
+        let id = &newer.id;
+        if newer.is_automatic {
+            return self.carry_over_settings(newer, earlier).await;
+        }
+        let is_named = self.is_named(id);
+        if newer.replaces(earlier) && !is_named {
+            if newer.is_derived() || matches!(newer.role(), Role::Endpoints | Role::IpAddress) {
+                self.leave_out_silently(id);
+            } else {
+                self.leave_out_because(id, "a controller has created a replacement");
+            }
+        } else if !is_named && self.is_claim_of_running_set(id).await? {
+            let reason = "its StatefulSet has created a new claim without the earlier data; to get the data back, scale the \
+                          StatefulSet to 0, delete the new claim, and repeat the undo";
+            self.leave_out_because(id, reason);
+        } else {
+            let reason = format!("the name of {} has been taken by a newer object", id.describe());
+            // With `--only-deleted`, the user wants existing objects to stay.
+            let is_conflict = is_named || !self.goal.options.restores_only;
+            self.leave_out(super::LeftOut { id: id.clone(), reason, is_conflict });
+        }
+        Ok(())
+    }
+
+    async fn carry_over_settings(
+        &mut self,
+        newer: &Arc<Version>,
+        earlier: &Arc<Version>,
+    ) -> Result<(), Error> {
+        let [new, old] = [Arc::clone(newer), Arc::clone(earlier)];
+        let settings = compute(move || Settings::carry_over(&new, &old)).await?;
+        if !settings.lost.is_empty() {
+            self.warnings.add(Warning::LostSettings(settings.lost), &newer.id);
+        }
+        if let Some(completed) = settings.completed {
+            let reason = "Kubernetes has created it again, without your settings".to_owned();
+            let sides =
+                Sides { current: Some(Arc::clone(newer)), earlier: Some(Arc::new(completed)) };
+            self.add(&newer.id, Some(reason), sides);
+        }
+        Ok(())
+    }
+
+    async fn is_claim_of_running_set(&mut self, id: &ObjectId) -> Result<bool, Error> {
+        if Role::of(&id.resource) != Role::Claim {
+            return Ok(false);
+        }
+        let sets =
+            self.current.all(Resource::new("apps", "statefulsets"), id.namespace.clone()).await?;
+        Ok(sets
+            .iter()
+            .flat_map(|set| &set.claim_prefixes)
+            .any(|prefix| id.name.starts_with(prefix)))
+    }
+}
+
+/// Returns `current` without the change from `before` to `after`. The error is the field that was changed again.
+fn revert(
+    current: &Version,
+    after: &Version,
+    before: Arc<Version>,
+) -> Result<Arc<Version>, String> {
+    // These two cases need no look inside, so they also work for an encrypted object.
+    if current.has_content_of(after) || current.has_content_of(&before) {
+        return Ok(before);
+    }
+    let drafts = [current, after, &before].map(|version| Draft::open(version.bytes()));
+    let unknown_field = || "the content".to_owned();
+    let [Some(mut reverted), Some(after), Some(mut before)] = drafts else {
+        return Err(unknown_field());
+    };
+    if !reverted.has_encoding_of(&after) || !reverted.has_encoding_of(&before) {
+        return Err(unknown_field());
+    }
+    // Every later change touches these fields too, which is no conflict. They keep their current values.
+    let last_applied = ["metadata", "annotations", LAST_APPLIED];
+    for path in BOOKKEEPING.into_iter().chain([&last_applied[..]]) {
+        before.copy(path, &after);
+    }
+    reverted.revert(&after, &before)?;
+    Ok(Arc::new(current.with_bytes(reverted.to_bytes())))
+}
+
+/// Returns why Kubernetes could not follow a change, for the fields that the API server lets move in only one direction.
+fn find_one_way_change([current, earlier]: &[Arc<Version>; 2]) -> Option<&'static str> {
+    let now = current.json();
+    let then = earlier.json();
+    let differs = |pointer| now.pointer(pointer) != then.pointer(pointer);
+    let is_lost = |pointer| now.pointer(pointer).is_some_and(Value::is_string) && differs(pointer);
+    // A claim that has only asked for more space may ask for less again, which is the way out of a failed expansion.
+    let has_grown = match current.role() {
+        Role::Claim => {
+            differs("/spec/resources/requests/storage") && differs("/status/capacity/storage")
+        }
+        _ => differs("/spec/capacity/storage"),
+    };
+    if has_grown {
+        return Some("the volume has grown since, and cannot shrink");
+    }
+    if is_lost("/spec/podCIDR") || is_lost("/spec/providerID") {
+        return Some("the Node would lose its podCIDR or its providerID");
+    }
+    None
+}

@@ -1,0 +1,137 @@
+//! Drops the changes that the controllers make better than an undo can.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use remex_model::{Error, ErrorCode};
+
+use super::Planner;
+use crate::undo::facts::{Role, Version, containers, sibling};
+use crate::undo::read::unless;
+use crate::undo::{Action, Change, OWNER_LEVELS_MAX};
+use crate::{ObjectId, Resource};
+
+/// An object that a controller makes from another one.
+struct Derived {
+    id: ObjectId,
+    /// `None` if the plan does not change this other object.
+    origin: Option<ObjectId>,
+}
+
+impl Planner<'_> {
+    /// Drops the changes of Pods and similar objects whose owner stays. Its controller then replaces them gradually, whereas the
+    /// undo would stop all running Pods at once.
+    pub(super) async fn leave_to_controllers(&mut self) -> Result<(), Error> {
+        let changes = Vec::from_iter(self.changes.values().cloned());
+        let mut by_uid = BTreeMap::new();
+        let mut with_stopping_pods = BTreeSet::new();
+        for change in &changes {
+            by_uid.extend(change.version().uid.as_ref().map(|uid| (uid, &change.id)));
+            if self.is_stopping(change).await? {
+                with_stopping_pods.extend(change.id.namespace.as_ref().map(ObjectId::namespace));
+            }
+        }
+        // No controller works in a namespace that comes or goes, so the undo writes all its objects. But Pods that are still
+        // stopping cannot return, and with only the others the controllers would miscount: see `write::wake`.
+        let is_rebuilt = |planner: &Self, container: &ObjectId| {
+            planner.comes_or_goes(container) && !with_stopping_pods.contains(container)
+        };
+        let mut derived = Vec::new();
+        for change in &changes {
+            let id = change.id.clone();
+            if self.is_kind_selected(&id)
+                || containers(&id).iter().any(|container| is_rebuilt(self, container))
+            {
+                continue;
+            }
+            if change.version().is_derived() {
+                let origin = change.version().controller().and_then(|uid| by_uid.get(uid));
+                derived.push(Derived { id, origin: origin.map(|origin| (*origin).clone()) });
+            } else if change.role() == Role::Endpoints {
+                let service = sibling(&id, "services");
+                let sides = self.read(&service).await?;
+                if sides.earlier.or(sides.current).is_some_and(|service| service.selector.is_some())
+                {
+                    derived.push(Derived { id, origin: Some(service) });
+                }
+            }
+        }
+        // Dropping a ReplicaSet also drops its Pods, so this takes one pass for each level.
+        for _ in 0..OWNER_LEVELS_MAX {
+            for Derived { id, origin } in &derived {
+                if !origin.as_ref().is_some_and(|origin| self.comes_or_goes(origin)) {
+                    self.changes.remove(id);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Leaves out the Pods that would not run, and that would keep their controller from starting one that does.
+    pub(super) async fn leave_out_pods_without_future(&mut self) -> Result<(), Error> {
+        let mut pods = Vec::from_iter(self.changes.values().cloned());
+        pods.retain(|change| change.role() == Role::Pod && change.action() == Action::Restore);
+        for change in pods {
+            let pod = change.version();
+            let is_stopping = self.is_stopping(&change).await?;
+            let has_lost_node = self.has_lost_node(pod).await?;
+            if pod.is_derived() && (is_stopping || has_lost_node) && !self.is_named(&pod.id) {
+                self.leave_out_silently(&pod.id);
+            } else if let Some(change) = self.changes.get_mut(&pod.id) {
+                change.is_stopping = is_stopping;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether a kubelet is stopping a Pod. It never cancels that, even if the `deletionTimestamp` disappears.
+    async fn is_stopping(&mut self, change: &Change) -> Result<bool, Error> {
+        if change.role() != Role::Pod || !change.cancels_deletion() {
+            return Ok(false);
+        }
+        let Some(node) = change.current.as_deref().and_then(node_of) else { return Ok(false) };
+        // A caller who cannot see the Node gets the answer that does no harm.
+        let found = self.read_node(&node).await?;
+        Ok(found.is_none_or(|node| node.is_some()))
+    }
+
+    /// Returns whether the Node of a Pod has left the cluster. Kubernetes would delete such a Pod after a minute.
+    pub(super) async fn has_lost_node(&mut self, pod: &Version) -> Result<bool, Error> {
+        let Some(node) = node_of(pod) else { return Ok(false) };
+        if !matches!(self.read_node(&node).await?, Some(None)) {
+            return Ok(false);
+        }
+        // In a cluster without any Node, a Pod has no better place.
+        Ok(unless(ErrorCode::Denied, self.current.has_any(&node.resource).await)? == Some(true))
+    }
+
+    /// Returns `None` if the caller may not read the Node, or if its short history has ended since the preview.
+    async fn read_node(&mut self, node: &ObjectId) -> Result<Option<Option<Arc<Version>>>, Error> {
+        let permitted = unless(ErrorCode::Denied, self.current.get(node).await);
+        Ok(unless(ErrorCode::Compacted, permitted)?.flatten())
+    }
+
+    /// A namespace or a definition may be deleted only together with all its contents. They would otherwise stay in the
+    /// store, where no controller cleans them up.
+    pub(super) async fn keep_containers_with_contents(&mut self) -> Result<(), Error> {
+        let mut deleted = Vec::from_iter(self.changes.values().cloned());
+        deleted.retain(|change| change.role().is_container() && change.action() == Action::Delete);
+        for container in deleted {
+            let contents = self.current.contents(&container.id).await?;
+            if let Some(staying) =
+                contents.iter().find(|object| !self.changes.contains_key(&object.id))
+            {
+                self.leave_out_because(&container.id, format!("{} stays", staying.id.describe()));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn node_of(pod: &Version) -> Option<ObjectId> {
+    Some(ObjectId {
+        resource: Resource::new("", "nodes"),
+        namespace: None,
+        name: pod.binding.clone()?,
+    })
+}

@@ -1,0 +1,211 @@
+//! [`Planner`]: decides which objects an undo writes, and which it leaves out.
+//!
+//! Each file of this folder is one step, and [`Planner::build`] has their order.
+//!
+//! An object that is left out can make others useless or harmful: a Pod without its owner, a StatefulSet without its claims.
+//! Instead of taking such changes back one by one, the planner builds the plan again until nothing more is left out. This
+//! reads nothing twice, because the readers keep their objects.
+
+mod belongings;
+mod compare;
+mod controllers;
+mod formats;
+mod needs;
+mod select;
+mod status;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use remex_model::{Error, ErrorCode, Revision};
+
+use self::formats::Formats;
+use super::facts::Version;
+use super::read::Reader;
+use super::read::survey::Survey;
+use super::warnings::{Warning, Warnings};
+use super::{Action, Change, OWNER_LEVELS_MAX, Options, addresses, refuse_conflicts};
+use crate::{ObjectId, Selection};
+
+/// Each round follows at least one level of owners, or one step from an object to its user.
+const ROUNDS_MAX: usize = 2 * OWNER_LEVELS_MAX;
+
+/// The state that an undo should reach.
+pub(super) struct Goal {
+    pub(super) selection: Selection,
+    /// The revision whose state the objects get.
+    pub(super) to: Revision,
+    /// If only one revision is taken back, this revision. Later changes of its objects then stay.
+    pub(super) entry: Option<Revision>,
+    pub(super) options: Options,
+}
+
+/// An object that differs from its earlier state, and that the undo does not write.
+#[derive(Clone, Debug)]
+pub struct LeftOut {
+    /// The object.
+    pub id: ObjectId,
+    /// A clause that follows the word "because".
+    pub reason: String,
+    /// Whether a newer object or change is in the way. The user must decide whether the undo goes on then.
+    pub is_conflict: bool,
+}
+
+/// The result of a [`Planner`].
+pub(super) struct Planned {
+    pub(super) changes: Vec<Change>,
+    pub(super) left_out: Vec<LeftOut>,
+    pub(super) warnings: Warnings,
+}
+
+/// The two versions of an object.
+struct Sides {
+    current: Option<Arc<Version>>,
+    earlier: Option<Arc<Version>>,
+}
+
+pub(super) struct Planner<'a> {
+    goal: &'a Goal,
+    current: Reader<'a>,
+    earlier: Reader<'a>,
+    /// Only a plan that restores something needs it, so it is taken at its first use.
+    survey: Option<Arc<Survey>>,
+    formats: Formats,
+    /// The objects that are left out, in all rounds so far. `None` stands for an object that a controller will replace, so the
+    /// user need not hear of it.
+    left_out: BTreeMap<ObjectId, Option<LeftOut>>,
+    /// The changes of this round.
+    changes: BTreeMap<ObjectId, Change>,
+    /// The changed objects whose needs are not yet added.
+    open: Vec<ObjectId>,
+    /// The warnings of this round.
+    warnings: Warnings,
+}
+
+impl<'a> Planner<'a> {
+    pub(super) fn new(goal: &'a Goal, current: Reader<'a>, earlier: Reader<'a>) -> Self {
+        Self {
+            goal,
+            current,
+            earlier,
+            survey: None,
+            formats: Formats::default(),
+            left_out: BTreeMap::new(),
+            changes: BTreeMap::new(),
+            open: Vec::new(),
+            warnings: Warnings::default(),
+        }
+    }
+
+    pub(super) async fn run(mut self) -> Result<Planned, Error> {
+        let selected = Box::pin(self.select()).await?;
+        let warnings_of_selection = self.warnings.clone();
+        for _ in 0..ROUNDS_MAX {
+            let left_out_before = self.left_out.len();
+            self.changes.clear();
+            self.warnings = warnings_of_selection.clone();
+            Box::pin(self.build(&selected.objects)).await?;
+            if self.left_out.len() == left_out_before {
+                Box::pin(self.update_statuses()).await?;
+                Box::pin(self.name_other_parts(&selected.unknown)).await?;
+                return self.finish();
+            }
+        }
+        let detail = "cannot undo: too many objects depend on others that cannot come back";
+        Err(Error::new(ErrorCode::Conflict, detail).hint("select fewer objects"))
+    }
+
+    /// One round. `selected` has the reason for each object that the user has not named.
+    async fn build(&mut self, selected: &BTreeMap<ObjectId, Option<String>>) -> Result<(), Error> {
+        for (id, reason) in selected {
+            self.compare(id, reason.clone()).await?;
+        }
+        self.leave_to_controllers().await?;
+        self.complete_interrupted_undo(selected.keys()).await?;
+        self.add_belongings().await?;
+        // This comes after the belongings, which have needs too. The reverse would make one owner restore all its other dependents.
+        while let Some(id) = self.open.pop() {
+            self.add_needs(&id).await?;
+        }
+        self.leave_out_pods_without_future().await?;
+        self.keep_containers_with_contents().await?;
+        self.leave_out_unreadable().await?;
+        let changes = Vec::from_iter(self.changes.values().cloned());
+        for conflict in addresses::conflicts(&mut self.current, &changes).await? {
+            self.leave_out(conflict);
+        }
+        Ok(())
+    }
+
+    fn finish(mut self) -> Result<Planned, Error> {
+        let left_out = Vec::from_iter(self.left_out.into_values().flatten());
+        if !self.goal.options.skips_conflicts {
+            let conflicts = left_out.iter().filter(|object| object.is_conflict);
+            refuse_conflicts(&Vec::from_iter(conflicts.map(|object| object.reason.clone())))?;
+        }
+        for object in &left_out {
+            self.warnings.add(Warning::LeftOut(object.reason.clone()), &object.id);
+        }
+        Ok(Planned {
+            changes: self.changes.into_values().collect(),
+            left_out,
+            warnings: self.warnings,
+        })
+    }
+
+    async fn read(&mut self, id: &ObjectId) -> Result<Sides, Error> {
+        Ok(Sides { current: self.current.get(id).await?, earlier: self.earlier.get(id).await? })
+    }
+
+    fn add(&mut self, id: &ObjectId, reason: Option<String>, sides: Sides) {
+        let change = Change::new(id, &self.goal.selection.registry, sides.current, sides.earlier);
+        self.changes.insert(id.clone(), Change { reason, ..change });
+        self.open.push(id.clone());
+    }
+
+    /// The first reason for an object stays, because it is the cause of any later one.
+    fn leave_out(&mut self, object: LeftOut) {
+        self.changes.remove(&object.id);
+        self.left_out.entry(object.id.clone()).or_insert(Some(object));
+    }
+
+    fn leave_out_because(&mut self, id: &ObjectId, reason: impl Into<String>) {
+        self.leave_out(LeftOut { id: id.clone(), reason: reason.into(), is_conflict: false });
+    }
+
+    fn leave_out_conflict(&mut self, id: &ObjectId, reason: String) {
+        self.leave_out(LeftOut { id: id.clone(), reason, is_conflict: true });
+    }
+
+    /// Leaves out an object that its controller creates again when it is needed.
+    fn leave_out_silently(&mut self, id: &ObjectId) {
+        self.changes.remove(id);
+        self.left_out.entry(id.clone()).or_insert(None);
+    }
+
+    /// Returns whether the user has excepted an object, or the planner has left it out.
+    fn is_excluded(&self, id: &ObjectId) -> bool {
+        self.left_out.contains_key(id) || self.goal.selection.excepts(id)
+    }
+
+    /// Returns whether the user has written the kind of an object. `all` does not count.
+    fn is_kind_selected(&self, id: &ObjectId) -> bool {
+        self.goal.selection.parts.iter().any(|part| !part.is_implied && part.contains(id))
+    }
+
+    /// Returns whether the user has written the name of an object.
+    fn is_named(&self, id: &ObjectId) -> bool {
+        self.goal.selection.parts.iter().any(|part| part.name.is_some() && part.contains(id))
+    }
+
+    /// Returns whether the plan restores or deletes an object.
+    fn comes_or_goes(&self, id: &ObjectId) -> bool {
+        self.changes.get(id).is_some_and(|change| change.action() != Action::Change)
+    }
+
+    /// Returns the versions that the plan restores.
+    fn restored(&self) -> Vec<Arc<Version>> {
+        let restores = self.changes.values().filter(|change| change.action() == Action::Restore);
+        restores.map(|change| Arc::clone(change.version())).collect()
+    }
+}

@@ -1,0 +1,230 @@
+//! Adds the objects without which a written object would be deleted again, or would not work.
+
+use std::sync::Arc;
+
+use remex_model::Error;
+
+use super::{Planner, Sides};
+use crate::ObjectId;
+use crate::undo::facts::{Role, Version, containers};
+use crate::undo::warnings::Warning;
+use crate::undo::{Action, Change};
+
+/// The state of an object that another one needs.
+enum Need {
+    /// It exists, and the plan does not restore it. It can be a newer object with the same name.
+    Exists(Arc<Version>),
+    /// The plan writes it.
+    Planned,
+    /// It existed, but is excepted or left out.
+    Excluded,
+    /// It did not exist at the earlier moment either, or no longer does in the history.
+    Absent,
+}
+
+impl Planner<'_> {
+    /// An interrupted undo can have written an object without what it needs. The object then has no change any more.
+    pub(super) async fn complete_interrupted_undo(
+        &mut self,
+        selected: impl Iterator<Item = &ObjectId>,
+    ) -> Result<(), Error> {
+        for id in selected {
+            let Sides { current: Some(_), earlier: Some(earlier) } = self.read(id).await? else {
+                continue;
+            };
+            if self.is_excluded(id) {
+                continue;
+            }
+            // Only these two are written after the object that needs them.
+            self.add_containers(&earlier).await?;
+            if earlier.role() == Role::Claim {
+                self.add_attachments(&earlier).await?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) async fn add_needs(&mut self, id: &ObjectId) -> Result<(), Error> {
+        let Some(Change { current, earlier, .. }) = self.changes.get(id).cloned() else {
+            return Ok(());
+        };
+        if let Some(earlier) = &earlier {
+            self.add_containers(earlier).await?;
+            self.add_attachments(earlier).await?;
+            self.add_owners(earlier).await?;
+            self.add_used(earlier).await?;
+        }
+        match current {
+            Some(service) if service.role() == Role::Service => {
+                self.release_attachments(&service, earlier.as_deref()).await
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Restores an object for another one, unless it exists.
+    async fn require(&mut self, id: &ObjectId, by: &Version) -> Result<Need, Error> {
+        if self.changes.get(id).is_some_and(|change| change.earlier.is_some()) {
+            return Ok(Need::Planned);
+        }
+        if let Some(existing) = self.current.get_alive(id).await? {
+            return Ok(Need::Exists(existing));
+        }
+        if self.earlier.get_at(id, by.at).await?.is_none() {
+            return Ok(Need::Absent);
+        }
+        self.compare(id, Some(format!("needed by {}", by.id))).await?;
+        Ok(if self.changes.contains_key(id) { Need::Planned } else { Need::Excluded })
+    }
+
+    /// Leaves out an object because of another one.
+    fn leave_out_without(&mut self, version: &Version, missing: &ObjectId) {
+        if version.is_derived() && !self.is_named(&version.id) {
+            self.leave_out_silently(&version.id);
+        } else {
+            self.leave_out_because(&version.id, format!("{missing} does not come back"));
+        }
+    }
+
+    async fn add_containers(&mut self, version: &Version) -> Result<(), Error> {
+        for id in containers(&version.id) {
+            if matches!(self.require(&id, version).await?, Need::Excluded)
+                && self.changes.contains_key(&version.id)
+            {
+                self.leave_out_without(version, &id);
+            }
+        }
+        Ok(())
+    }
+
+    async fn add_attachments(&mut self, version: &Version) -> Result<(), Error> {
+        for id in version.attachments() {
+            let need = self.require(&id, version).await?;
+            if let Some(change) = self.changes.get_mut(&id) {
+                change.holder = Some(version.id.clone());
+            }
+            if version.role() != Role::Claim || !self.changes.contains_key(&version.id) {
+                continue;
+            }
+            match need {
+                Need::Exists(volume)
+                    if volume.binding.is_some() && volume.binding != version.uid =>
+                {
+                    let reason = format!(
+                        "{id} of {} has been taken by another claim",
+                        version.id.describe()
+                    );
+                    self.leave_out_conflict(&version.id, reason);
+                }
+                Need::Excluded => self.leave_out_without(version, &id),
+                Need::Exists(_) | Need::Planned | Need::Absent => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Restores the owners of an object, without which the garbage collector would delete it.
+    async fn add_owners(&mut self, version: &Version) -> Result<(), Error> {
+        let id = &version.id;
+        for reference in &version.owners {
+            let current = self.current.owner(id, reference, self.current.at).await?;
+            if current.is_some_and(|owner| !owner.is_deleting) {
+                continue;
+            }
+            let Some(owner) = self.earlier.owner(id, reference, version.at).await? else {
+                self.warnings.add(Warning::Orphan, id);
+                continue;
+            };
+            match self.require(&owner.id, version).await? {
+                Need::Planned if self.comes_or_goes(&owner.id) => {
+                    if let Some(change) = self.changes.get_mut(id) {
+                        change.owners.push(owner.id.clone());
+                    }
+                }
+                Need::Excluded | Need::Absent => self.leave_out_without(version, &owner.id),
+                // The owner with this UID is gone, so an existing one only has its name.
+                Need::Exists(_) | Need::Planned => {
+                    let is_replaceable = version.is_derived() && !self.is_named(id);
+                    if is_replaceable || self.is_excluded(&owner.id) {
+                        self.leave_out_without(version, &owner.id);
+                    } else {
+                        let name = owner.id.describe();
+                        self.leave_out_conflict(
+                            id,
+                            format!("the name of {name} has been taken by a newer object"),
+                        );
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Restores the claims, configuration and accounts that the Pods of an object use.
+    async fn add_used(&mut self, version: &Version) -> Result<(), Error> {
+        let Some(change) = self.changes.get(&version.id) else { return Ok(()) };
+        let is_restored = change.action() == Action::Restore;
+        // An old ReplicaSet or a finished Job starts no Pod, and the owner of any other derived object has the same needs.
+        let starts_no_pods =
+            version.outcome.is_some() || (version.is_derived() && version.role() != Role::Pod);
+        if starts_no_pods {
+            return Ok(());
+        }
+        for id in self.earlier.used_by(version).await? {
+            let is_claim = Role::of(&id.resource) == Role::Claim;
+            match self.require(&id, version).await? {
+                Need::Planned => {
+                    if let Some(change) = self.changes.get_mut(&version.id) {
+                        change.uses.push(id);
+                    }
+                }
+                // The user has not asked for a start without the data, and a StatefulSet would create an empty claim.
+                Need::Excluded if is_claim && !self.goal.selection.excepts(&id) => {
+                    self.leave_out_without(version, &id)
+                }
+                Need::Excluded => self.warnings.add(Warning::Lacks(id.to_string()), &version.id),
+                Need::Exists(claim) if is_claim && is_restored => {
+                    self.check_claim(&claim, version).await?
+                }
+                Need::Exists(_) | Need::Absent => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// A restored workload would start on a newer claim with the same name, which does not have its data.
+    async fn check_claim(&mut self, claim: &Version, user: &Version) -> Result<(), Error> {
+        let earlier = self.earlier.get_at(&claim.id, user.at).await?;
+        if earlier.is_none_or(|earlier| earlier.is_same_object(claim)) {
+            return Ok(());
+        }
+        self.warnings.add(Warning::Lacks(format!("the earlier data of {}", claim.id)), &user.id);
+        if !self.is_excluded(&claim.id) {
+            let reason =
+                format!("the name of {} has been taken by a newer object", claim.id.describe());
+            self.leave_out_conflict(&claim.id, reason);
+        }
+        Ok(())
+    }
+
+    /// Deletes what the API server would delete with a Service or with one of its addresses.
+    async fn release_attachments(
+        &mut self,
+        service: &Version,
+        earlier: Option<&Version>,
+    ) -> Result<(), Error> {
+        let kept = earlier.map(Version::attachments).unwrap_or_default();
+        for id in service.attachments() {
+            let Some(current) = self.current.get(&id).await? else { continue };
+            let is_released = match current.role() {
+                Role::IpAddress => current.binding == Some(service.id.describe()),
+                _ => earlier.is_none(),
+            };
+            if is_released && !kept.contains(&id) && !self.changes.contains_key(&id) {
+                let sides = Sides { current: Some(current), earlier: None };
+                self.add(&id, Some(format!("part of {}", service.id)), sides);
+            }
+        }
+        Ok(())
+    }
+}

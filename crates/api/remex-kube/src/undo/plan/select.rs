@@ -1,0 +1,153 @@
+//! Finds the objects that the user has selected, at the earlier moment or now.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use remex_model::{Error, ErrorCode};
+
+use super::Planner;
+use crate::undo::facts::{Role, Version};
+use crate::undo::warnings::Warning;
+use crate::{ObjectId, Release};
+
+#[derive(Default)]
+pub(super) struct Selected {
+    /// The objects. Those that are only the contents of a selected container have a reason.
+    pub(super) objects: BTreeMap<ObjectId, Option<String>>,
+    /// The encrypted objects that might have the selected labels or release.
+    pub(super) unknown: BTreeSet<ObjectId>,
+}
+
+impl Planner<'_> {
+    pub(super) async fn select(&mut self) -> Result<Selected, Error> {
+        self.rewind().await?;
+        let selection = &self.goal.selection;
+        let candidates = match &selection.release {
+            Some(release) => self.find_in_release(release).await?,
+            None => {
+                let mut versions = self.earlier.select(selection, self.earlier.at).await?;
+                versions.extend(self.current.select(selection, self.current.at).await?);
+                versions
+            }
+        };
+        // One matching version suffices, so that the undo also finds an object whose label was the mistake.
+        let mut selected = Selected::default();
+        for version in candidates {
+            // Unlike its labels, the name of a Helm record is not encrypted.
+            let are_labels_known = version.is_readable() || selection.labels.is_empty();
+            if are_labels_known
+                && selection.matches_facts(&version.labels, version.release.as_ref())
+            {
+                selected.objects.insert(version.id.clone(), None);
+            } else if !version.is_readable() {
+                selected.unknown.insert(version.id.clone());
+            }
+        }
+        if selected.objects.is_empty()
+            && selected.unknown.is_empty()
+            && !self.has_selected_release().await?
+        {
+            return Err(self.no_such_object(None));
+        }
+        // In a list of names, the other objects would hide a mistyped one.
+        for id in selection.parts.iter().filter_map(|part| part.object()) {
+            let sides = self.read(&id).await?;
+            if sides.current.is_none() && sides.earlier.is_none() {
+                return Err(self.no_such_object(Some(&id)));
+            }
+        }
+        self.add_contents(&mut selected).await?;
+        Ok(selected)
+    }
+
+    /// During a deletion, some objects are already missing. So a moment in it stands for the state before it.
+    async fn rewind(&mut self) -> Result<(), Error> {
+        let selection = &self.goal.selection;
+        if let Some(container) = self.earlier.rewind(selection).await? {
+            self.warnings.add(Warning::Rewound, &container);
+        }
+        // A deletion in the foreground removes the dependents first, and the log has the end of the deletion as an entry too.
+        if let Some(id) = selection.object() {
+            self.earlier.rewind_to(&id).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the versions of the changed objects that belong to a release, or that are encrypted and might.
+    async fn find_in_release(&mut self, release: &Release) -> Result<Vec<Arc<Version>>, Error> {
+        let survey = self.survey().await?;
+        if survey.is_incomplete {
+            let detail = "the objects of a release can be anywhere, so the undo must be allowed to read all keys of Kubernetes";
+            return Err(Error::new(ErrorCode::Denied, detail)
+                .hint("select the objects by their namespace or their labels"));
+        }
+        let mut versions = Vec::new();
+        for sketch in &survey.sketches {
+            let may_belong = match &sketch.release {
+                Some(actual) => release.includes(actual),
+                None => !sketch.is_readable && sketch.id.namespace == release.namespace,
+            };
+            if may_belong && self.goal.selection.contains(&sketch.id) {
+                let sides = self.read(&sketch.id).await?;
+                versions.extend(sides.earlier.into_iter().chain(sides.current));
+            }
+        }
+        // A survey of a backup cannot know the newer records, with which Helm would still show the newer version.
+        for id in self.current.records_of(release, self.current.at).await? {
+            if self.goal.selection.contains(&id) {
+                versions.extend(self.current.get(&id).await?);
+            }
+        }
+        Ok(versions)
+    }
+
+    /// Returns whether the selected release exists. Its undo then has nothing to do, which is no error.
+    async fn has_selected_release(&mut self) -> Result<bool, Error> {
+        let Some(release) = &self.goal.selection.release else { return Ok(false) };
+        Ok(!self.current.records_of(release, self.current.at).await?.is_empty())
+    }
+
+    /// A namespace or a definition that comes or goes includes its contents.
+    async fn add_contents(&mut self, selected: &mut Selected) -> Result<(), Error> {
+        let selection = &self.goal.selection;
+        // Such a selection already has the contents, as far as the user wants them.
+        if selection.parts.is_empty() && selection.namespace.is_some() {
+            return Ok(());
+        }
+        let mut containers = Vec::from_iter(selected.objects.keys().cloned());
+        containers.retain(|id| Role::of(&id.resource).is_container());
+        for container in containers {
+            let existed = self.earlier.get(&container).await?.is_some();
+            if existed && self.current.get_alive(&container).await?.is_some() {
+                continue;
+            }
+            let mut contents = self.earlier.contents(&container).await?;
+            contents.extend(self.current.contents(&container).await?);
+            for version in contents {
+                let reason = || Some(format!("part of {container}"));
+                selected.objects.entry(version.id.clone()).or_insert_with(reason);
+            }
+        }
+        Ok(())
+    }
+
+    fn no_such_object(&self, named: Option<&ObjectId>) -> Error {
+        let selection = &self.goal.selection;
+        let mut namespace = selection.namespace.as_ref();
+        let what = match (named, &selection.release) {
+            (Some(id), _) => {
+                namespace = id.namespace.as_ref();
+                format!("{id} does not exist")
+            }
+            (None, Some(release)) => {
+                namespace = release.namespace.as_ref();
+                format!("no Helm release {} exists", release.name)
+            }
+            (None, None) => "no such object exists".to_owned(),
+        };
+        let place = namespace.map(|name| format!(" in the namespace {name}")).unwrap_or_default();
+        let detail = format!("{what}{place}, now or at revision {}", self.earlier.at);
+        Error::new(ErrorCode::KeyNotFound, detail)
+            .hint("check the name, the namespace and the moment with: remex kube log")
+    }
+}

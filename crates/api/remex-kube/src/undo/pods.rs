@@ -1,0 +1,298 @@
+//! What a plan means for the Pods: which of them need a restart, and which workloads show that the undo has worked.
+//!
+//! A container reads its variables once, and a kubelet never reads an immutable ConfigMap again. So the store can have the good
+//! value while the application still has the bad one. The undo does not restart Pods itself, because only the user knows when
+//! the application can bear that.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use remex_model::{Error, ErrorCode, Revision};
+use remex_ops::{Call, compute};
+
+use super::facts::workload::{self, Pod, rolls_out};
+use super::facts::{Role, Version};
+use super::read::{Source, unless};
+use super::{Action, Change, warnings};
+use crate::{ObjectId, Registry, Resource};
+
+/// A warning names at most this number of Pods.
+const NAMED_MAX: usize = 50;
+
+/// The fields that the API server never lets change. Kubelets and controllers therefore do not look at them a second time.
+const IMMUTABLE_FIELDS: [(Role, &str); 12] = [
+    (Role::Deployment, "/spec/selector"),
+    (Role::DaemonSet, "/spec/selector"),
+    (Role::StatefulSet, "/spec/selector"),
+    (Role::StatefulSet, "/spec/serviceName"),
+    (Role::StatefulSet, "/spec/volumeClaimTemplates"),
+    (Role::Job, "/spec/selector"),
+    (Role::Pod, "/spec/volumes"),
+    (Role::Pod, "/spec/serviceAccountName"),
+    (Role::Pod, "/spec/securityContext"),
+    (Role::Claim, "/spec/volumeName"),
+    (Role::Claim, "/spec/accessModes"),
+    (Role::Claim, "/spec/storageClassName"),
+];
+
+#[derive(Default)]
+pub(super) struct Affected {
+    pub(super) workloads: Vec<ObjectId>,
+    pub(super) pods_to_restart: Vec<ObjectId>,
+    pub(super) warnings: Vec<String>,
+}
+
+/// Finds the Pods and workloads that the changes concern. `history_since` is the earlier revision, unless that is of a backup.
+pub(super) async fn find_affected(
+    call: &Call,
+    registry: &Registry,
+    changes: &[Change],
+    history_since: Option<Revision>,
+    at: Revision,
+) -> Result<Affected, Error> {
+    let mut by_namespace = BTreeMap::<&str, Vec<Change>>::new();
+    for change in changes.iter().filter(|change| change.action() != Action::Delete) {
+        let is_namespace = change.role() == Role::Namespace;
+        let namespace =
+            if is_namespace { Some(&change.id.name) } else { change.id.namespace.as_ref() };
+        if let Some(namespace) = namespace {
+            by_namespace.entry(namespace).or_default().push(change.clone());
+        }
+    }
+    let deletes = changes.iter().filter(|change| change.action() == Action::Delete);
+    let deleted = BTreeSet::from_iter(deletes.map(|change| &change.id));
+    let mut affected = Affected::default();
+    for (namespace, changes) in by_namespace {
+        let written = changes.iter().map(Change::version).filter(|version| is_watched(version));
+        affected.workloads.extend(written.map(|version| version.id.clone()));
+        let Some(running) =
+            unless(ErrorCode::Denied, Running::read(call, registry, namespace, at).await)?
+        else {
+            let warning = format!(
+                "you may not read the Pods in {namespace}, so those that need a restart are not named"
+            );
+            affected.warnings.push(warning);
+            continue;
+        };
+        let found = compute(move || running.find_affected(&changes, history_since)).await?;
+        affected.workloads.extend(found.workloads);
+        affected.pods_to_restart.extend(found.pods_to_restart);
+        affected.warnings.extend(found.warnings);
+    }
+    affected.workloads.retain(|id| !deleted.contains(id));
+    affected.workloads.sort();
+    affected.workloads.dedup();
+    affected.pods_to_restart.sort();
+    affected.pods_to_restart.dedup();
+    Ok(affected)
+}
+
+/// Returns whether an object should become ready. A derived object is ready when its owner is.
+fn is_watched(version: &Version) -> bool {
+    match version.role() {
+        _ if version.is_derived() || version.outcome.is_some() || version.is_deleting => false,
+        Role::Pod => true,
+        Role::Claim => version.binding.is_some(),
+        role => role.is_workload(),
+    }
+}
+
+/// What runs in a namespace.
+struct Running {
+    pods: Vec<Pod>,
+    workloads: Vec<Version>,
+}
+
+impl Running {
+    async fn read(
+        call: &Call,
+        registry: &Registry,
+        namespace: &str,
+        at: Revision,
+    ) -> Result<Self, Error> {
+        let source = Source::Store(call);
+        let range = registry.range_of(&Resource::new("", "pods"), Some(namespace));
+        let mut pods = source.decode_all(registry, range, at, Pod::decode).await?;
+        pods.retain(Pod::is_alive);
+        let mut workloads = Vec::new();
+        for resource in workload::resources() {
+            let range = registry.range_of(&resource, Some(namespace));
+            let all = source.decode_all(registry, range, at, Version::decode).await?;
+            workloads.extend(all.into_iter().filter(is_watched));
+        }
+        Ok(Self { pods, workloads })
+    }
+
+    /// `changes` are those that write an object of this namespace, or the namespace itself.
+    fn find_affected(&self, changes: &[Change], history_since: Option<Revision>) -> Affected {
+        let mut affected = Affected::default();
+        let written = BTreeSet::from_iter(changes.iter().map(|change| &change.id));
+        // The deletion of a namespace stops all Pods, even those of workloads that it has not reached.
+        let is_revived = changes
+            .iter()
+            .any(|change| change.role() == Role::Namespace && change.cancels_deletion());
+        for workload in &self.workloads {
+            if is_revived
+                || workload.references.iter().any(|reference| written.contains(&reference.target))
+            {
+                affected.workloads.push(workload.id.clone());
+            }
+        }
+        let templates = Vec::from_iter(changes.iter().filter_map(TemplateChange::of));
+        for change in changes {
+            let Some((cause, mut pods)) = self.find_unreached(change, history_since) else {
+                continue;
+            };
+            // A rollout replaces these Pods anyway.
+            if !change.role().is_workload() {
+                pods.retain(|pod| !templates.iter().any(|template| template.replaces(pod)));
+            }
+            if !pods.is_empty() {
+                affected.warnings.push(describe_restart(&change.id, &cause, &pods));
+                affected.pods_to_restart.extend(pods.iter().map(|pod| pod.version.id.clone()));
+            }
+        }
+        affected
+    }
+
+    /// Returns the Pods that a change does not reach, and why.
+    fn find_unreached(
+        &self,
+        change: &Change,
+        history_since: Option<Revision>,
+    ) -> Option<(String, Vec<&Pod>)> {
+        let earlier = change.version();
+        if matches!(change.role(), Role::ConfigMap | Role::Secret) {
+            let is_immutable = earlier.is_immutable
+                || change.current.as_ref().is_some_and(|current| current.is_immutable);
+            let mut pods = self.users_of(&change.id, !is_immutable);
+            // A Pod that was not written since the good moment has not started a container since, so it has the good value.
+            pods.retain(|pod| {
+                pod.has_started
+                    && history_since.is_none_or(|to| pod.version.record.mod_revision > to)
+            });
+            let cause = if is_immutable {
+                "is immutable, so kubelets do not read it again"
+            } else {
+                "is read only when a container starts"
+            };
+            return Some((cause.to_owned(), pods));
+        }
+        let own_pods = || match change.role() {
+            Role::Pod => Vec::from_iter(self.pods.iter().filter(|pod| pod.version.id == change.id)),
+            Role::Claim => self.users_of(&change.id, false),
+            _ => Vec::from_iter(
+                self.pods
+                    .iter()
+                    .filter(|pod| change.current.as_ref().is_some_and(|it| pod.belongs_to(it))),
+            ),
+        };
+        if let Some(field) = find_immutable_field(change) {
+            return Some((
+                format!(
+                    "has the immutable field {field}, whose change does not reach running Pods"
+                ),
+                own_pods(),
+            ));
+        }
+        let template = TemplateChange::of(change)?;
+        if !template.rolls_out {
+            return Some((
+                "does not replace its Pods when its template changes".to_owned(),
+                own_pods(),
+            ));
+        }
+        if change.role() != Role::StatefulSet {
+            return None;
+        }
+        // Its controller waits for such a Pod forever, even if the template that has broken it is gone.
+        let mut pods = own_pods();
+        pods.retain(|pod| pod.problem.is_some());
+        Some(("does not replace a Pod that is not ready".to_owned(), pods))
+    }
+
+    fn users_of(&self, id: &ObjectId, only_if_read_once: bool) -> Vec<&Pod> {
+        let is_user = |pod: &&Pod| {
+            let mut references = pod.version.references.iter();
+            references.any(|reference| {
+                reference.target == *id && (reference.is_read_once || !only_if_read_once)
+            })
+        };
+        self.pods.iter().filter(is_user).collect()
+    }
+}
+
+/// A workload that exists, and gets another template for its Pods.
+struct TemplateChange {
+    workload: Arc<Version>,
+    rolls_out: bool,
+}
+
+impl TemplateChange {
+    fn of(change: &Change) -> Option<Self> {
+        let workload = Arc::clone(change.current.as_ref()?);
+        if !change.role().is_workload() || workload.is_derived() {
+            return None;
+        }
+        let earlier = change.version().json();
+        if workload.json()["spec"]["template"] == earlier["spec"]["template"] {
+            return None;
+        }
+        Some(Self { workload, rolls_out: rolls_out(change.role(), &earlier) })
+    }
+
+    fn replaces(&self, pod: &Pod) -> bool {
+        self.rolls_out && pod.belongs_to(&self.workload)
+    }
+}
+
+/// Returns an immutable field that a change alters.
+fn find_immutable_field(change: &Change) -> Option<String> {
+    let role = change.role();
+    let mut pointers = Vec::from_iter(
+        IMMUTABLE_FIELDS
+            .iter()
+            .filter(|(owner, _)| *owner == role)
+            .map(|(_, pointer)| (*pointer).to_owned()),
+    );
+    if pointers.is_empty() {
+        return None;
+    }
+    let now = change.current.as_ref()?.json();
+    let then = change.version().json();
+    // A kubelet follows a change of the image, but of nothing else in a container.
+    if role == Role::Pod {
+        for position in 0..then["spec"]["containers"].as_array().map_or(0, Vec::len) {
+            let fields = ["command", "args", "env", "envFrom", "volumeMounts"];
+            pointers.extend(fields.map(|field| format!("/spec/containers/{position}/{field}")));
+        }
+    }
+    let pointer =
+        pointers.into_iter().find(|pointer| now.pointer(pointer) != then.pointer(pointer))?;
+    Some(pointer.trim_start_matches('/').replace('/', "."))
+}
+
+fn describe_restart(id: &ObjectId, cause: &str, pods: &[&Pod]) -> String {
+    let names = Vec::from_iter(pods.iter().map(|pod| pod.version.id.to_string()));
+    let mut sentence =
+        format!("{id} {cause}; after the undo, restart {}", warnings::list(&names, NAMED_MAX));
+    // Nothing would start a Pod without a controller again.
+    let replaceable = pods.iter().filter(|pod| pod.version.is_derived()).take(NAMED_MAX);
+    let words = Vec::from_iter(replaceable.map(|pod| pod.version.id.name.as_str()));
+    if let Some(namespace) = &id.namespace
+        && !words.is_empty()
+        && words.iter().chain([&namespace.as_str()]).all(|word| is_safe_in_a_shell(word))
+    {
+        sentence.push_str(&format!(
+            ", for example with: kubectl delete pod -n {namespace} {}",
+            words.join(" ")
+        ));
+    }
+    sentence
+}
+
+/// Every valid name of a Pod or a namespace passes. But any client of the store can write any key.
+pub(super) fn is_safe_in_a_shell(word: &str) -> bool {
+    !word.starts_with('-')
+        && word.chars().all(|it| it.is_ascii_alphanumeric() || "-._:/".contains(it))
+}

@@ -1,0 +1,177 @@
+//! [`Source`]: the keys of the store or of a backup.
+
+use remex_model::auth::Verb;
+use remex_model::{
+    Consistency, Error, ErrorCode, Get, HistoryPosition, Item, Key, KeyRange, List, ListResponse,
+    PastChange, ReadHistory, ReadOptions, Record, Revision,
+};
+use remex_ops::{Call, compute};
+
+use super::{Budget, unless};
+use crate::{ObjectId, Registry};
+
+/// Number of keys in one read.
+const PAGE_KEYS: usize = 500;
+
+/// The keys of a backup.
+pub trait Backup: Sync {
+    /// Reads a page of keys in ascending order.
+    ///
+    /// # Errors
+    /// [`ErrorCode::Compacted`] if the backup does not have the revision.
+    fn list(&self, list: &List) -> Result<ListResponse, Error>;
+}
+
+/// Reads of the store are stale. An undo begins with one linearizable read, and names a revision in all later ones.
+#[derive(Clone, Copy)]
+pub(in crate::undo) enum Source<'a> {
+    Store(&'a Call),
+    Backup(&'a dyn Backup),
+}
+
+/// An object that is not yet decoded.
+pub(in crate::undo) struct Stored {
+    pub(in crate::undo) id: ObjectId,
+    pub(in crate::undo) record: Record,
+}
+
+/// Turns a stored object and the revision of its read into a type of `facts`.
+pub(in crate::undo) type Decode<T> = fn(ObjectId, Record, Revision) -> T;
+
+impl<'a> Source<'a> {
+    pub(in crate::undo) async fn get(
+        self,
+        key: &Key,
+        at: Revision,
+    ) -> Result<Option<Record>, Error> {
+        // A read from memory never waits, so other requests need this chance to run.
+        tokio::task::coop::consume_budget().await;
+        let list = list_at(KeyRange::single(key), at);
+        match self {
+            Self::Store(call) => {
+                let get = Get { key: key.clone(), options: list.options };
+                Ok(call.get(get, Consistency::Stale).await?.record)
+            }
+            Self::Backup(backup) => Ok(backup.list(&list)?.items.pop().map(|item| item.record)),
+        }
+    }
+
+    /// Begins to read the objects in a range.
+    pub(in crate::undo) fn pages(
+        self,
+        registry: &'a Registry,
+        range: KeyRange,
+        at: Revision,
+    ) -> Pages<'a> {
+        Pages { source: self, registry, rest: Some(list_at(range, at)) }
+    }
+
+    /// Reads and decodes all objects in a range.
+    pub(in crate::undo) async fn decode_all<T: Send + 'static>(
+        self,
+        registry: &'a Registry,
+        range: KeyRange,
+        at: Revision,
+        decode: Decode<T>,
+    ) -> Result<Vec<T>, Error> {
+        let mut budget = Budget::default();
+        let mut all = Vec::new();
+        let mut pages = self.pages(registry, range, at);
+        while let Some(page) = pages.next().await? {
+            for stored in &page {
+                budget.count_object(stored.record.value.bytes.len())?;
+            }
+            all.extend(Stored::decode_page(page, at, decode).await?);
+        }
+        Ok(all)
+    }
+
+    /// Returns the parts of a range that the caller may read.
+    pub(in crate::undo) async fn readable(self, range: KeyRange) -> Result<Vec<KeyRange>, Error> {
+        match self {
+            Self::Store(call) => {
+                let permitted = call.permitted(Verb::Read, range, Consistency::Stale).await;
+                Ok(unless(ErrorCode::Denied, permitted)?.unwrap_or_default())
+            }
+            Self::Backup(_) => Ok(vec![range]),
+        }
+    }
+
+    /// Returns the last change of a key up to a revision. A backup has no changes.
+    pub(in crate::undo) async fn last_change(
+        self,
+        key: &Key,
+        at: Revision,
+    ) -> Result<Option<PastChange>, Error> {
+        let Self::Store(call) = self else { return Ok(None) };
+        let mut read = ReadHistory::default();
+        read.range = KeyRange::single(key);
+        read.limit = 1;
+        read.start = Some(HistoryPosition { revision: at, after: None });
+        // A page can be empty and still have a successor.
+        while read.start.is_some() {
+            let mut page = call.history(read.clone(), Consistency::Stale).await?;
+            if let Some(change) = page.changes.pop() {
+                return Ok(Some(change));
+            }
+            read.start = page.next;
+        }
+        Ok(None)
+    }
+}
+
+impl Stored {
+    /// Decodes objects on a thread that may block.
+    pub(in crate::undo) async fn decode_page<T: Send + 'static>(
+        page: Vec<Self>,
+        at: Revision,
+        decode: Decode<T>,
+    ) -> Result<Vec<T>, Error> {
+        if page.is_empty() {
+            return Ok(Vec::new());
+        }
+        compute(move || {
+            page.into_iter().map(|stored| decode(stored.id, stored.record, at)).collect()
+        })
+        .await
+    }
+}
+
+/// The objects of a range, page by page. Keys that are no objects are skipped.
+pub(in crate::undo) struct Pages<'a> {
+    source: Source<'a>,
+    registry: &'a Registry,
+    /// The read of the next page. `None` after the last one.
+    rest: Option<List>,
+}
+
+impl Pages<'_> {
+    /// The records then have no values.
+    pub(in crate::undo) fn keys_only(mut self) -> Self {
+        if let Some(list) = &mut self.rest {
+            list.keys_only = true;
+        }
+        self
+    }
+
+    pub(in crate::undo) async fn next(&mut self) -> Result<Option<Vec<Stored>>, Error> {
+        let Some(list) = self.rest.take() else { return Ok(None) };
+        let page = match self.source {
+            Source::Store(call) => call.list(list.clone(), Consistency::Stale).await?,
+            Source::Backup(backup) => backup.list(&list)?,
+        };
+        if page.more
+            && let Some(last) = page.items.last()
+        {
+            self.rest = Some(List { after: Some(last.key.clone()), ..list });
+        }
+        let identify =
+            |Item { key, record }| Some(Stored { id: self.registry.parse(&key)?, record });
+        Ok(Some(page.items.into_iter().filter_map(identify).collect()))
+    }
+}
+
+fn list_at(range: KeyRange, at: Revision) -> List {
+    let options = ReadOptions { min_revision: None, at: Some(at) };
+    List { range, limit: PAGE_KEYS, options, ..List::default() }
+}

@@ -1,0 +1,222 @@
+//! `remex kube undo`: gives objects their earlier state, or takes back one entry of the log.
+//!
+//! The node does the work. The command asks it for a preview, shows that, sends the same request again to write exactly these
+//! objects, and then watches the workloads.
+
+mod arguments;
+mod report;
+mod watch;
+
+use std::io::{self, IsTerminal};
+use std::time::Duration;
+
+use remex_client::{Call, Error, Outcome, Response};
+use serde_json::Value;
+
+use self::arguments::Arguments;
+pub(super) use self::arguments::Undo;
+use self::report::{Manifests, Undone};
+use crate::commands::cluster::backup::report::spinner;
+use crate::options::Globals;
+use crate::session::Session;
+use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::output::{self, Format, counted};
+
+/// Time limits without `--timeout`. The node pauses between its writes, so that the controllers can follow.
+const PREVIEW_TIMEOUT: Duration = Duration::from_secs(120);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(600);
+
+impl Undo {
+    pub(super) async fn run(self, globals: &Globals) -> Result<(), Failure> {
+        let is_json =
+            output::choose(globals.output, &[Format::Value, Format::Json])? == Format::Json;
+        let arguments = Arguments::check(self)?;
+        let body = arguments.preview_body(globals).await?;
+        let run = Run { arguments, body, is_json, globals };
+        if run.arguments.options.manifests { run.print_manifests().await } else { run.undo().await }
+    }
+}
+
+/// One run of the command.
+struct Run<'a> {
+    arguments: Arguments,
+    /// The request for the preview.
+    body: Value,
+    is_json: bool,
+    globals: &'a Globals,
+}
+
+impl Run<'_> {
+    async fn print_manifests(mut self) -> Result<(), Failure> {
+        // A file or `kubectl` needs the real values, but a screen can have other readers.
+        self.body["show_secrets"] =
+            (self.arguments.options.show_secrets || !output::is_terminal()).into();
+        let sent =
+            self.send(Call::kube_manifests, "comparing the objects", PREVIEW_TIMEOUT).await?;
+        let response = sent.map_err(|error| self.explain_refusal(error))?;
+        let manifests: Manifests = response.json()?;
+        report::warn(&manifests.warnings);
+        if self.is_json {
+            return output::document(&response.body);
+        }
+        if manifests.count == 0 {
+            self.globals.note(&format!("nothing to apply for revision {}", manifests.to));
+        }
+        output::write(manifests.yaml.as_bytes())
+    }
+
+    async fn undo(mut self) -> Result<(), Failure> {
+        let response = self.preview().await?;
+        let preview: Undone = response.json()?;
+        let is_dry_run = self.arguments.options.dry_run;
+        // With JSON, the list is only for the person who must answer the question.
+        let will_ask = preview.count > 0 && !is_dry_run && !self.globals.yes;
+        if !self.is_json || will_ask {
+            let namespace = self.arguments.objects.namespace.as_deref();
+            preview.show_objects(namespace, is_dry_run, self.is_json, self.globals)?;
+        }
+        report::warn(&preview.warnings);
+        let state = self.arguments.describe_state(preview.to);
+        if preview.count == 0 {
+            return self.report_no_change(&response, &preview, &state);
+        }
+        let what = format!(
+            "{} to {state}{}",
+            counted(preview.count, "object"),
+            preview.describe_left_out()
+        );
+        if is_dry_run {
+            return self.report(&response, &format!("would return {what}"));
+        }
+        if will_ask {
+            output::require_terminal(&format!("return {what}"), "undo the changes")?;
+            output::confirm(&format!("Return {what}? [y/N] "), &["y", "yes"], "nothing was undone")
+                .await?;
+        }
+        let response = self.write(&preview, &what).await?;
+        self.report_result(&response, &preview, &state).await
+    }
+
+    /// If objects are in the way and the user will be asked anyway, the preview goes on without them. The question says so.
+    async fn preview(&mut self) -> Result<Response, Failure> {
+        let step = "comparing the objects";
+        let refusal = match self.send(Call::kube_undo, step, PREVIEW_TIMEOUT).await? {
+            Ok(response) => return Ok(response),
+            Err(error) if is_conflict(&error) => error,
+            Err(error) => return Err(error.into()),
+        };
+        self.body["skip_conflicts"] = true.into();
+        // An older node refuses this field. The refusal of the undo is the message that matters then.
+        let others = self.send(Call::kube_undo, step, PREVIEW_TIMEOUT).await?.ok();
+        let has_others =
+            |response: &Response| response.json::<Undone>().is_ok_and(|others| others.count > 0);
+        let Some(others) = others.filter(has_others) else {
+            let failure = Failure { exit: Exit::ConditionFailed, ..Failure::from(refusal) };
+            return Err(failure.hint(self.arguments.advice_for_conflict()));
+        };
+        let will_ask =
+            io::stdin().is_terminal() && !self.globals.yes && !self.arguments.options.dry_run;
+        if will_ask { Ok(others) } else { Err(self.explain_refusal(refusal)) }
+    }
+
+    async fn write(&mut self, preview: &Undone, what: &str) -> Result<Response, Failure> {
+        // An age would name a later revision by now.
+        if self.arguments.entry.is_none() {
+            self.body["to"] = preview.to.into();
+        }
+        self.body["if_revision"] = preview.revision.into();
+        self.body["dry_run"] = false.into();
+        let sent = self.send(Call::kube_undo, &format!("returning {what}"), WRITE_TIMEOUT).await?;
+        let skips_conflicts = self.body["skip_conflicts"] == true;
+        let again = self.globals.suggest(&self.arguments.repeat(Some(preview.to), skips_conflicts));
+        sent.map_err(|error| {
+            if error.outcome == Outcome::Unknown {
+                Failure { exit: Exit::Unknown, ..Failure::from(error) }
+                    .hint(format!("to complete the undo: {again}"))
+            } else if error.is_condition_failed() {
+                Failure::from(error).hint(format!("to see the new changes: {again}"))
+            } else {
+                self.explain_refusal(error)
+            }
+        })
+    }
+
+    fn report_no_change(
+        &self,
+        response: &Response,
+        preview: &Undone,
+        state: &str,
+    ) -> Result<(), Failure> {
+        if preview.left_out.is_empty() {
+            return self.report(response, &format!("nothing to undo since {state}"));
+        }
+        let left_out = counted(preview.left_out.len() as u64, "object");
+        self.report(response, &format!("nothing was undone: {left_out} cannot return to {state}"))
+    }
+
+    async fn report_result(
+        &self,
+        response: &Response,
+        preview: &Undone,
+        state: &str,
+    ) -> Result<(), Failure> {
+        let done: Undone = response.json()?;
+        let mut new_warnings = done.warnings.clone();
+        new_warnings.retain(|warning| !preview.warnings.contains(warning));
+        report::warn(&new_warnings);
+        if !self.is_json {
+            let skipped = done.left_out.len().saturating_sub(preview.left_out.len()) as u64;
+            let objects = counted(done.count.saturating_sub(skipped), "object");
+            let left_out = done.describe_left_out();
+            output::line(&format!(
+                "returned {objects} to {state}{left_out}; the new revision is {}",
+                done.revision
+            ))?;
+        }
+        // This comes before the watch, which the user may end with Ctrl-C.
+        if let Some(reversal) = &done.undo {
+            let command = self.globals.suggest(&self.arguments.reverse(reversal));
+            self.globals.note(&format!("to undo this: {command}"));
+        }
+        let watched = watch::watch(&done.workloads, &self.arguments, self.globals).await;
+        if self.is_json {
+            let mut document: Value = response.json()?;
+            document["readiness"] = watched.to_json();
+            output::json(&document)?;
+        } else {
+            watched.print(self.arguments.objects.namespace.as_deref())?;
+        }
+        done.remind_of_restarts();
+        watched.conclude(self.globals)
+    }
+
+    fn report(&self, response: &Response, text: &str) -> Result<(), Failure> {
+        if self.is_json { output::document(&response.body) } else { output::line(text) }
+    }
+
+    /// Each request has a new client, so that the time in which the user confirms does not count for `--timeout`.
+    async fn send(
+        &self,
+        call: fn(&Value) -> Call,
+        step: &str,
+        timeout: Duration,
+    ) -> Result<Result<Response, Error>, Failure> {
+        let session = Session::open(self.globals)?;
+        let _spinner = spinner(step.to_owned(), self.globals);
+        Ok(session.send_within(&call(&self.body), timeout).await)
+    }
+
+    fn explain_refusal(&self, error: Error) -> Failure {
+        if !is_conflict(&error) {
+            return error.into();
+        }
+        let without = self.globals.suggest(&self.arguments.repeat(None, true));
+        Failure { exit: Exit::ConditionFailed, ..Failure::from(error) }
+            .hint(format!("to undo all other objects: {without}"))
+    }
+}
+
+/// Returns whether a newer object or change is in the way.
+fn is_conflict(error: &Error) -> bool {
+    error.code.as_str() == "conflict"
+}

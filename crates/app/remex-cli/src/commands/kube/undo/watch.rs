@@ -1,0 +1,195 @@
+//! Watches the workloads after an undo, because restored objects are not yet a working application.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use remex_client::{Call, KubeObjects};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use super::arguments::Arguments;
+use super::report::Named;
+use crate::commands::cluster::backup::report::spinner;
+use crate::options::Globals;
+use crate::session::Session;
+use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::output::{self, counted};
+use crate::terminal::shell;
+
+/// Enough for the old Pods to stop, which takes 30 seconds by default, and for the new ones to start.
+const WAIT_DEFAULT: Duration = Duration::from_secs(90);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// The names of this many objects fit into one URL.
+const OBJECTS_PER_REQUEST: usize = 24;
+/// Above this number, the ready objects are only counted.
+const READY_SHOWN_MAX: usize = 40;
+
+#[derive(Deserialize)]
+struct Page {
+    lacks_nodes: bool,
+    items: Vec<Item>,
+}
+
+#[derive(Deserialize)]
+struct Item {
+    #[serde(flatten)]
+    name: Named,
+    #[serde(flatten)]
+    state: State,
+}
+
+#[derive(Deserialize)]
+struct State {
+    ready: bool,
+    detail: String,
+}
+
+/// Why a watch has ended.
+enum End {
+    /// All objects are ready, or the time is up.
+    Watched,
+    /// The user has set `--wait 0`.
+    Skipped,
+    /// No Pod can start, so waiting is useless.
+    LacksNodes,
+    /// The last read has failed.
+    Unseen(Failure),
+}
+
+/// The last known state of the workloads.
+pub(super) struct Watched {
+    states: BTreeMap<Named, State>,
+    end: End,
+}
+
+pub(super) async fn watch(
+    workloads: &[Named],
+    arguments: &Arguments,
+    globals: &Globals,
+) -> Watched {
+    let wait = arguments.options.wait;
+    if wait == Some(Duration::ZERO) {
+        return Watched { states: BTreeMap::new(), end: End::Skipped };
+    }
+    let unseen = |name: &Named| {
+        (name.clone(), State { ready: false, detail: "its state is unknown".to_owned() })
+    };
+    let mut watched = Watched { states: workloads.iter().map(unseen).collect(), end: End::Watched };
+    let started = Instant::now();
+    let progress = spinner(String::new(), globals);
+    while !watched.open().is_empty() {
+        watched.end = match watched.poll(&arguments.objects, globals).await {
+            Ok(true) if wait.is_none() => End::LacksNodes,
+            Ok(_) => End::Watched,
+            Err(failure) => End::Unseen(failure),
+        };
+        // A node that restarts must not end the watch, but a missing permission stays missing.
+        let is_hopeless = match &watched.end {
+            End::Unseen(failure) => failure.exit == Exit::Denied,
+            End::LacksNodes => true,
+            End::Watched | End::Skipped => false,
+        };
+        let open = watched.open();
+        let Some((name, state)) = open.first() else { break };
+        if is_hopeless || started.elapsed() >= wait.unwrap_or(WAIT_DEFAULT) {
+            break;
+        }
+        let message = format!(
+            "waiting for {} of {}, such as {}: {}",
+            open.len(),
+            workloads.len(),
+            name.object,
+            state.detail
+        );
+        progress.set_message(output::on_a_line(&message, 200));
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    watched
+}
+
+impl Watched {
+    /// Returns the objects that are not ready.
+    fn open(&self) -> Vec<(&Named, &State)> {
+        self.states.iter().filter(|(_, state)| !state.ready).collect()
+    }
+
+    /// Reads the objects that are not ready. Returns whether the cluster lacks Nodes.
+    async fn poll(&mut self, selected: &KubeObjects, globals: &Globals) -> Result<bool, Failure> {
+        let session = Session::open(globals)?;
+        let open = Vec::from_iter(self.open().into_iter().map(|(name, _)| name.clone()));
+        let mut lacks_nodes = false;
+        let namespaces = open.chunk_by(|one, other| one.namespace == other.namespace);
+        for batch in namespaces.flat_map(|objects| objects.chunks(OBJECTS_PER_REQUEST)) {
+            let mut objects = KubeObjects::default();
+            objects.kind =
+                Some(Vec::from_iter(batch.iter().map(|name| name.object.as_str())).join(","));
+            objects.namespace.clone_from(&batch[0].namespace);
+            objects.etcd_prefix.clone_from(&selected.etcd_prefix);
+            let page: Page = session
+                .send_within(&Call::kube_readiness(&objects), REQUEST_TIMEOUT)
+                .await?
+                .json()?;
+            lacks_nodes = page.lacks_nodes;
+            self.states.extend(page.items.into_iter().map(|item| (item.name, item.state)));
+        }
+        Ok(lacks_nodes)
+    }
+
+    pub(super) fn to_json(&self) -> Value {
+        let to_item = |(name, state): (&Named, &State)| json!({"namespace": name.namespace, "object": name.object, "ready": state.ready, "detail": state.detail});
+        self.states.iter().map(to_item).collect()
+    }
+
+    /// Prints the objects that are not ready last, where the user looks.
+    pub(super) fn print(&self, selected_namespace: Option<&str>) -> Result<(), Failure> {
+        let (ready, open): (Vec<_>, Vec<_>) =
+            self.states.iter().partition(|(_, state)| state.ready);
+        let print = |label: &str, (name, state): (&Named, &State)| {
+            let line = format!("{label:11}{}: {}", name.describe(selected_namespace), state.detail);
+            output::line(&output::on_a_line(&line, usize::MAX))
+        };
+        if ready.len() > READY_SHOWN_MAX {
+            output::line(&format!("{:11}{}", "ready", counted(ready.len() as u64, "object")))?;
+        } else {
+            ready.into_iter().try_for_each(|object| print("ready", object))?;
+        }
+        open.into_iter().try_for_each(|object| print("not ready", object))
+    }
+
+    /// Returns the result of the command.
+    pub(super) fn conclude(self, globals: &Globals) -> Result<(), Failure> {
+        let open = self.open();
+        let Some((first, _)) = open.first() else { return Ok(()) };
+        let namespace = first.namespace.as_deref().unwrap_or("default");
+        let hint = format!(
+            "to see why: kubectl describe -n {} {}",
+            shell::quoted(namespace),
+            shell::quoted(&first.object)
+        );
+        let not_ready =
+            format!("{} of {}", open.len(), counted(self.states.len() as u64, "object"));
+        match self.end {
+            End::Skipped => Ok(()),
+            End::LacksNodes => {
+                globals.note(
+                    "the cluster has no Node, so no Pod can start, and the undo does not wait",
+                );
+                Ok(())
+            }
+            End::Watched => Err(Failure::new(
+                Exit::CheckFailed,
+                format!("the undo is written, but {not_ready} did not become ready"),
+            )
+            .hint(hint)),
+            End::Unseen(cause) => {
+                let message = format!(
+                    "the undo is written, but its workloads cannot be seen: {}",
+                    cause.message
+                );
+                Err(Failure::new(Exit::CheckFailed, message).hint(hint))
+            }
+        }
+    }
+}

@@ -35,7 +35,7 @@ pub use self::member::EtcdMember;
 pub use self::mirror::{Mirror, Start};
 pub use self::snapshot::EtcdSnapshot;
 #[doc(hidden)]
-pub use self::snapshot::KeyOutline;
+pub use self::snapshot::{EtcdVersions, KeyOutline};
 use self::target::Target;
 pub use self::users::ImportedAccounts;
 use crate::proto::Empty;

@@ -11,6 +11,7 @@
 mod breaks;
 mod history;
 mod last_change;
+mod versions;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -26,6 +27,7 @@ use sha2::{Digest, Sha256};
 use self::breaks::Breaks;
 pub use self::history::KeyOutline;
 use self::last_change::LastChange;
+pub use self::versions::EtcdVersions;
 use super::accounts::Accounts;
 use super::bolt::{self, Database, Entry, damaged, decode};
 use crate::proto::{KeyValue, PrepareImportRequest};

@@ -1,6 +1,6 @@
 use std::io::Write;
 
-use remex_model::{ImportedChange, Revision};
+use remex_model::{ImportedChange, KeyRange, List, Revision};
 
 use super::*;
 use crate::export::bolt::{Pages, Tree};
@@ -187,4 +187,32 @@ fn changes_and_earlier_keys_are_found_at_every_depth_of_the_tree() {
         let earlier = snapshot.as_of(Revision(after)).unwrap();
         assert_eq!(earlier.outline(b"a").map_or(0, |it| it.version), after - 1);
     }
+}
+
+#[test]
+fn versions_have_each_revision_since_the_compaction() {
+    let mut bytes = database([4, 5]);
+    let compaction = bytes.windows(17).position(|it| it == revision(9)).unwrap();
+    bytes[compaction..][..17].copy_from_slice(&revision(3));
+    let mut file = tempfile::tempfile().unwrap();
+    file.write_all(&bytes).unwrap();
+    let versions = EtcdVersions::read(file).unwrap();
+    let list = |at| {
+        let mut list = List { range: KeyRange::all(), limit: 1, ..List::default() };
+        list.options.at = Some(Revision(at));
+        let mut found = String::new();
+        loop {
+            let page = versions.list(&list).unwrap()?;
+            let item = &page.items[0];
+            found += &format!("{}{} ", item.key.as_text().unwrap(), item.record.mod_revision);
+            list.after = Some(item.key.clone());
+            if !page.more {
+                return Some(found);
+            }
+        }
+    };
+    for (at, keys) in [(3, "a3 c2 "), (4, "a3 b4 c2 "), (5, "a5 b4 c2 "), (6, "a5 c2 ")] {
+        assert_eq!(list(at).unwrap(), keys);
+    }
+    assert_eq!([list(2), list(7)], [None, None]);
 }

@@ -243,16 +243,29 @@ impl Found {
         format!("{}/{}", self.to.as_str().trim_end_matches('/'), file.name)
     }
 
-    /// Returns the path of a backup. A backup in S3 is downloaded to `temporary`.
+    /// Like [`Found::fetch_any`], but refuses a local file that has another known format than that of Remex.
     pub(super) async fn fetch(
         &self,
         file: &BackupFile,
         temporary: &TempDir,
         globals: &Globals,
     ) -> Result<PathBuf, Failure> {
+        let path = self.fetch_any(file, temporary, globals).await?;
         if self.to.as_s3().is_none() {
-            let path = PathBuf::from(self.location(file));
-            return check_file(&path).map(|()| path);
+            check_file(&path)?;
+        }
+        Ok(path)
+    }
+
+    /// Returns the path of a backup. A backup in S3 is downloaded to `temporary`.
+    pub(super) async fn fetch_any(
+        &self,
+        file: &BackupFile,
+        temporary: &TempDir,
+        globals: &Globals,
+    ) -> Result<PathBuf, Failure> {
+        if self.to.as_s3().is_none() {
+            return Ok(PathBuf::from(self.location(file)));
         }
         let (to, name, path) =
             (self.to.clone(), file.name.clone(), temporary.path().join(&file.name));

@@ -15,6 +15,9 @@ use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 use crate::terminal::shell;
 
+const FILE_HINT: &str =
+    "use the file of a saved snapshot; for examples, run: remex snapshot verify --help";
+
 /// Check the whole file for damage
 #[derive(Debug, Args)]
 #[command(after_help = "\
@@ -87,14 +90,13 @@ pub(super) fn warn(warnings: &[String]) {
 
 /// Checks that a file can be read, and has no other known format than that of a snapshot.
 pub(crate) fn check_file(file: &Path) -> Result<(), Failure> {
-    let hint = "use the file of a saved snapshot; for examples, run: remex snapshot verify --help";
-    let (start, name) = (read_start(file, hint)?, file.display().to_string());
+    let start = read_start(file, FILE_HINT)?;
+    let name = file.display().to_string();
     let (message, remedy) = if let Some(encoding) = text::marked_encoding(&start) {
         let message = format!("{name} is {encoding} text, not a snapshot");
         (message, "save without an editor or the > of PowerShell: remex snapshot save FILE".into())
-    } else if EtcdSnapshot::is_start(&start)
+    } else if is_of_etcd(file)?
         && let Ok(database) = File::open(file)
-        && !export::has_snapshot(&database)
     {
         let command = format!("remex import --from etcd-snapshot {}", shell::quoted(&name));
         let message = match export::stored_warnings(&database) {
@@ -106,6 +108,12 @@ pub(crate) fn check_file(file: &Path) -> Result<(), Failure> {
         return Ok(());
     };
     Err(Failure::new(Exit::CheckFailed, message).hint(remedy))
+}
+
+/// Returns whether a file is a database of etcd that does not also contain a snapshot of Remex.
+pub(crate) fn is_of_etcd(file: &Path) -> Result<bool, Failure> {
+    let is_database = EtcdSnapshot::is_start(&read_start(file, FILE_HINT)?);
+    Ok(is_database && File::open(file).is_ok_and(|database| !export::has_snapshot(&database)))
 }
 
 /// Returns the first bytes of an uncompressed snapshot. A missing file is a usage error with this hint, not a damaged

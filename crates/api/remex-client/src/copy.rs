@@ -4,7 +4,7 @@ use http::Method;
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::{Call, Client, Error, Key};
+use crate::{Call, Client, Error, Key, KeyDifference};
 
 /// A request to copy or move keys, as one new revision. Keys that have the new names are replaced.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -22,6 +22,8 @@ pub struct CopyKeys {
     pub dry_run: bool,
     /// Fail if one of the keys was written after this revision.
     pub if_revision: Option<u64>,
+    /// Do not mask the values of Secrets in [`KeyDifference::object`].
+    pub show_secrets: bool,
     /// Idempotency key: see [`crate::Put::idempotency_key`].
     pub idempotency_key: Option<String>,
 }
@@ -40,6 +42,7 @@ impl CopyKeys {
         }
         let path = if self.delete_source { "/v1/move" } else { "/v1/copy" };
         let call = Call::data_write(Method::POST, path, self.idempotency_key.as_deref());
+        let call = call.query_option("show_secrets", self.show_secrets.then_some(""));
         let call = call.header("content-type", "application/json").body(body.to_string());
         if self.dry_run { call.without_effect() } else { call }
     }
@@ -55,6 +58,12 @@ pub struct Copied {
     pub count: u64,
     /// The keys in their order. Empty if the response to the first attempt was lost.
     pub keys: Vec<CopiedKey>,
+    /// How the keys with the new names change. Empty from a node before release 0.5.
+    #[serde(default)]
+    pub changes: Vec<KeyDifference>,
+    /// Whether [`Copied::changes`] ends early, because it would be too large.
+    #[serde(default)]
+    pub truncated: bool,
     /// Number of keys beside the folder [`CopyKeys::from`], such as `app/devices/1` for `app/dev`.
     #[serde(default)]
     pub siblings: u64,
@@ -71,8 +80,11 @@ pub struct CopiedKey {
     pub from: Key,
     /// The new name.
     pub to: Key,
-    /// Whether a key with the new name loses its value.
+    /// Whether a key with the new name is overwritten.
     pub replaces: bool,
+    /// Whether a key with the new name has the same value and lease already.
+    #[serde(default)]
+    pub equal: bool,
 }
 
 impl Client {

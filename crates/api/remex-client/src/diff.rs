@@ -44,6 +44,14 @@ impl Diff {
         Self { selection, from, to, limit, cursor, show_secrets: false, consistency }
     }
 
+    /// Compares the key or the prefix with another one, which is the new side. Without moments, both sides are the current ones.
+    #[must_use]
+    pub fn with(mut self, other: impl AsRef<[u8]>) -> Self {
+        self.selection.push('&');
+        self.selection.push_str(&Call::parameter("with", other.as_ref()));
+        self
+    }
+
     /// Creates the call.
     pub fn call(&self) -> Call {
         Call::read_page("/v1/diff", &self.selection, self.cursor.as_deref())
@@ -98,6 +106,8 @@ pub struct HistoryEnd {
 pub struct KeyDifference {
     /// The key.
     pub key: Key,
+    /// After [`Diff::with`], the name of the key on the new side.
+    pub with: Option<Key>,
     /// Whether the key is added, changed or removed.
     pub change: ChangeType,
     /// The last write of the key on the old side. `None` if this side has no stored value.

@@ -2,8 +2,11 @@
 
 use std::fmt;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
+use serde_json::{Value, json};
 
 use crate::{Call, Client, Consistency, Error};
 
@@ -62,6 +65,27 @@ pub enum Key {
         /// The bytes of the key in base64.
         base64: String,
     },
+}
+
+#[doc(hidden)]
+impl Key {
+    /// Creates the key with these bytes.
+    #[must_use]
+    pub fn of_bytes(bytes: &[u8]) -> Self {
+        match str::from_utf8(bytes) {
+            Ok(text) => Self::Text(text.to_owned()),
+            Err(_) => Self::Bytes { base64: STANDARD.encode(bytes) },
+        }
+    }
+
+    /// Returns the key for the body of a request.
+    #[must_use]
+    pub fn to_json(&self) -> Value {
+        match self {
+            Self::Text(text) => json!(text),
+            Self::Bytes { base64 } => json!({ "base64": base64 }),
+        }
+    }
 }
 
 impl fmt::Display for Key {

@@ -1,7 +1,5 @@
 //! Gives a key or a prefix its earlier state.
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use http::Method;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -42,13 +40,9 @@ impl Revert {
     }
 
     fn new(field: &'static str, bytes: &[u8], to: Moment) -> Self {
-        let key = match str::from_utf8(bytes) {
-            Ok(text) => Key::Text(text.to_owned()),
-            Err(_) => Key::Bytes { base64: STANDARD.encode(bytes) },
-        };
         let (dry_run, if_revision, steps, start, idempotency_key) = Default::default();
         Self {
-            selection: (field, key),
+            selection: (field, Key::of_bytes(bytes)),
             to,
             dry_run,
             if_revision,
@@ -73,22 +67,33 @@ impl Revert {
 
     /// Creates the call.
     pub fn call(&self) -> Call {
-        let field = |key: &Key| match key {
-            Key::Text(text) => json!(text),
-            Key::Bytes { base64 } => json!({ "base64": base64 }),
-        };
+        self.call_at("/v1/revert").body(self.body().to_string())
+    }
+
+    /// Creates the call that takes the earlier state from the keys of a backup. They begin at [`Revert::start`], and stop before `end`.
+    #[doc(hidden)]
+    pub fn call_with_backup(&self, keys: Vec<Value>, end: Option<&Key>) -> Call {
+        let mut body = json!({ "revert": self.body(), "end": end.map(Key::to_json) });
+        body["keys"] = keys.into();
+        self.call_at("/v1/revert/backup").secret_body(body.to_string())
+    }
+
+    fn body(&self) -> Value {
         let fields = [
-            (self.selection.0, Some(field(&self.selection.1))),
+            (self.selection.0, Some(self.selection.1.to_json())),
             ("to", Some(json!(self.to.to_string()))),
             ("dry_run", self.dry_run.then_some(Value::Bool(true))),
             ("if_revision", self.if_revision.map(Value::from)),
             ("steps", self.steps.then_some(Value::Bool(true))),
-            ("start", self.start.as_ref().map(field)),
+            ("start", self.start.as_ref().map(Key::to_json)),
         ];
-        let body: Value = fields.into_iter().filter_map(|(name, it)| Some((name, it?))).collect();
-        let call = Call::data_write(Method::POST, "/v1/revert", self.idempotency_key.as_deref());
+        fields.into_iter().filter_map(|(name, it)| Some((name, it?))).collect()
+    }
+
+    fn call_at(&self, path: &str) -> Call {
+        let call = Call::data_write(Method::POST, path, self.idempotency_key.as_deref());
         let call = call.query_option("show_secrets", self.show_secrets.then_some(""));
-        let call = call.header("content-type", "application/json").body(body.to_string());
+        let call = call.header("content-type", "application/json");
         if self.dry_run { call.without_effect() } else { call }
     }
 }

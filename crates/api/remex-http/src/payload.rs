@@ -22,7 +22,7 @@ pub(crate) enum Payload {
     Pairs,
     /// The lines of an export.
     Export,
-    /// The objects of a backup.
+    /// The objects or the keys of a backup.
     Backup,
 }
 

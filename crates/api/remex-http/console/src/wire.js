@@ -25,8 +25,8 @@
 /** @typedef {{to: number, revision: number, count: number, changes: Difference[], truncated: boolean, warnings: string[]}} Reverted */
 /** @typedef {ValueFields & {type: string, key: WireKey, revision: number, time?: string | null, user?: string | null, diff?: Difference}} Change */
 /** @typedef {{revision: number, items: Change[], next: string | null, end: {detail: string, hint?: string} | null}} HistoryPage */
-/** @typedef {{from: WireKey, to: WireKey, replaces: boolean}} TransferredKey */
-/** @typedef {{revision: number, count: number, replaced: number, keys: TransferredKey[], warnings?: string[]}} Transferred */
+/** @typedef {{from: WireKey, to: WireKey, replaces: boolean, equal: boolean}} TransferredKey */
+/** @typedef {{revision: number, count: number, keys: TransferredKey[], changes: Difference[], truncated: boolean, warnings?: string[]}} Transferred */
 
 /** @typedef {{yaml: string, masked: boolean}} KubeObject */
 /** @typedef {{summary: string, hunks?: Hunk[], masked: boolean, truncated: boolean}} ObjectDifference */

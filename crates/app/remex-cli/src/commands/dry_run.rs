@@ -95,8 +95,13 @@ pub(super) fn print_with(
     for action in actions {
         output::line(&format!("would {}", output::on_a_line(action, usize::MAX)))?;
     }
-    globals.note(&format!("dry run{}: nothing was changed", target::place()));
+    note_end(globals);
     Ok(())
+}
+
+/// Prints the last line of a dry run for people.
+pub(super) fn note_end(globals: &Globals) {
+    globals.note(&format!("dry run{}: nothing was changed", target::place()));
 }
 
 /// Returns the failure that a command has if a node responds with this error.

@@ -53,14 +53,24 @@ impl Printer {
 
     /// Prints a difference that a node has computed.
     pub(crate) fn print(&mut self, difference: &KeyDifference) -> Result<(), Failure> {
-        let KeyDifference { key, change, summary, truncated, detail, .. } = difference;
+        let KeyDifference { key, change, .. } = difference;
         let change = match (change, difference.from_revision.zip(difference.to_revision)) {
             (ChangeType::Changed, Some((from, to))) => format!("changed, revision {from} → {to}"),
             (ChangeType::Changed, None) => "changed".to_owned(),
             (ChangeType::Added, _) => "added".to_owned(),
             (ChangeType::Removed, _) => "removed".to_owned(),
         };
-        let start = self.heading(BOLD, &format!("{key} ({change})"));
+        self.print_under(&format!("{key} ({change})"), difference)
+    }
+
+    /// Like [`Printer::print`], with another heading than the key and its change.
+    pub(crate) fn print_under(
+        &mut self,
+        heading: &str,
+        difference: &KeyDifference,
+    ) -> Result<(), Failure> {
+        let KeyDifference { summary, truncated, detail, .. } = difference;
+        let start = self.heading(BOLD, heading);
         if let Some(object) = choose_object(difference) {
             self.object(object);
             return self.finish(start, &summarize(difference), &difference.notes, object.truncated);

@@ -1,9 +1,10 @@
-//! `remex cp` and `remex mv` in clusters of real processes.
+//! `remex cp`, `remex mv` and `remex diff --with` in clusters of real processes.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use crate::cluster::revert::{put_many, run_printed, state};
 use crate::cluster::users::User;
-use crate::cluster::{expect_success, get, put, start};
+use crate::cluster::{expect_success, get, put, start, wait_for_settings};
 
 #[test]
 fn keys_get_new_names_in_one_revision() {
@@ -14,7 +15,8 @@ fn keys_get_new_names_in_one_revision() {
         expect_success(run(line));
     }
     let lease = user.send("GET /v1/kv/a/old/json").header("remex-lease").unwrap().to_owned();
-    run("cp a/json b --dry-run").expect(0, "would copy 'a/json' to 'b', and replace its value\n");
+    run("cp a/json b --dry-run")
+        .expect(0, "would copy 'a/json' to 'b', and replace its value\n  3 → [1]\n");
     for (line, code, reason) in [
         ("cp a/json b", 9, "replace the key 'b'"),
         ("mv --prefix a/ c", 9, "'a/json' to 'cjson'"),
@@ -103,4 +105,116 @@ fn caller_needs_permissions_for_both_names() {
         }
     }
     expect_success(User(node, &token).run("mv --prefix app/ app/b/", ""));
+}
+
+#[test]
+fn preview_shows_changed_values_and_no_equal_key_as_replaced() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    let run = |line: &str| User(node, "").run(line, "");
+    for (key, value) in [("new/host", "b"), ("old/host", "a"), ("new/n", "1"), ("old/n", "1")] {
+        put(node, key, value);
+    }
+    run("cp --prefix new/ old/ --dry-run").expect(
+        0,
+        "would copy 'new/host' to 'old/host', and replace its value\n@@ -1,1 +1,1 @@\n-a\n+b\n\
+         would copy 'new/n' to 'old/n', which has the same value\n",
+    );
+    let refused = run("cp --prefix new/ old/");
+    assert!(refused.expect(9, "").stderr.contains("replace the key 'old/host'"), "{refused:?}");
+    let equal = run("cp new/n old/n");
+    assert!(!equal.expect(0, "copied 1 key at revision 6\n").stderr.contains("to undo"));
+
+    put(
+        node,
+        "secret",
+        r#"{"apiVersion":"v1","kind":"Secret","metadata":{},"data":{"password":"b2xk"}}"#,
+    );
+    assert!(expect_success(run("cp secret old/n --dry-run --show-secrets")).contains("b2xk"));
+    for option in ["--dry-run", "--yes"] {
+        let masked = run(&format!("cp secret old/n {option}"));
+        assert!(masked.code == Some(0) && !format!("{masked:?}").contains("b2xk"), "{masked:?}");
+    }
+}
+
+#[test]
+fn printed_command_undoes_a_copy_or_a_move() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    let run = |line: &str| User(node, "").run(line, "");
+    wait_for_settings(node);
+    for line in [
+        "put app/a/1 a",
+        "put app/a/b/2 ab --ttl 1h",
+        "put app/a/b/1 ab",
+        "put app/c/1 c",
+        "put app/it's d",
+    ] {
+        expect_success(run(line));
+    }
+    for line in [
+        "cp --prefix app/a/ app/c/",
+        "mv --prefix app/a/ app/c/",
+        "mv --prefix app/a/ app/a/b/",
+        "mv --prefix app/a/b/ app/a/",
+        "mv app/it's app/c/",
+    ] {
+        let before = state(node);
+        let done = run(&format!("{line} --yes"));
+        assert_ne!(state(node), before, "{done:?}");
+        run_printed(&done.stderr, node);
+        assert_eq!(state(node), before, "{done:?}");
+    }
+}
+
+#[test]
+fn copy_over_large_values_advises_no_delete_and_has_an_undo_in_steps() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    let run = |line: &str| User(node, "").run(line, "");
+    let large = "x".repeat(1 << 20);
+    for number in 10..31 {
+        put(node, &format!("new/{number}"), "1");
+        put(node, &format!("old/{number}"), &large);
+    }
+    for option in ["--dry-run", "--yes"] {
+        let refused = run(&format!("cp --prefix new/ old/ {option}"));
+        assert!(refused.expect(1, "").stderr.contains("longer prefixes"), "{refused:?}");
+    }
+    let done = run("cp --prefix new/1 old/1 --yes");
+    run_printed(&done.stderr, node);
+    assert!(get(node, "old/19") == large);
+}
+
+#[test]
+fn diff_compares_two_keys_or_two_prefixes() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    let user = User(node, "");
+    let run = |line: &str| user.run(line, "");
+    for (key, value) in [("a/n", "[1]"), ("b/n", "[2]"), ("a/left", "1"), ("b/right", "2")] {
+        put(node, key, value);
+    }
+    run("diff a/n --with b/n").expect(0, "a/n → b/n (changed)\n  /0: 1 → 2\n");
+    run("diff a/n --with a/n").expect(0, "");
+    for line in ["diff a/n --with c", "diff c --with a/n", "diff --prefix c/ --with d/"] {
+        run(line).expect(3, "");
+    }
+    let all = "a/left (removed; b/left does not exist)\n- 1\n\na/n → b/n (changed)\n  /0: 1 → 2\n\n\
+               b/right (added; a/right does not exist)\n+ 2\n";
+    run("diff a/ --with b/ --prefix").expect(0, all);
+
+    // The pages of the two sides end at different keys.
+    put_many(&user, 0..1000, 1);
+    put_many(&user, 1000..1600, 1);
+    expect_success(run("cp --prefix app/00 copy/00 -q"));
+    expect_success(run("cp --prefix app/01 copy/01 -q"));
+    expect_success(run("del --prefix copy/000 --yes"));
+    put(node, "copy/01500", "2");
+    let lines = expect_success(run("diff --prefix app/ --with copy/ -o ndjson"));
+    assert_eq!(lines.lines().count(), 101);
+    assert!(lines.contains(r#""key":"app/01500","with":"copy/01500""#), "{lines}");
+    let first = user.send("GET /v1/diff?prefix=a/&with=b/&limit=2").json().unwrap();
+    let rest = user.send(&format!("GET /v1/diff?cursor={}", first["next"].as_str().unwrap()));
+    assert_eq!(rest.json().unwrap()["items"][0]["with"], "b/right");
 }

@@ -21,24 +21,24 @@ fn ok(reply: Reply) -> Value {
     reply.json().unwrap()
 }
 
-fn revision(node: &Node) -> u64 {
+pub(super) fn revision(node: &Node) -> u64 {
     ok(node.get("/v1/kv?limit=1").unwrap())["revision"].as_u64().unwrap()
 }
 
 /// Returns the keys under `app/` with everything that a revert restores.
-fn state(node: &Node) -> Vec<Value> {
+pub(super) fn state(node: &Node) -> Vec<Value> {
     let page = ok(node.get("/v1/kv?prefix=app/&limit=10000").unwrap());
     let fields = |it: &Value| json!([it["key"], it["value"], it["json"], it["text"], it["lease"]]);
     page["items"].as_array().unwrap().iter().map(fields).collect()
 }
 
-fn put_many(user: &User<'_>, numbers: std::ops::Range<usize>, value: usize) {
+pub(super) fn put_many(user: &User<'_>, numbers: std::ops::Range<usize>, value: usize) {
     let put = |number| json!({ "put": { "key": format!("app/{number:05}"), "value": value } });
     ok(user.send(&format!("POST /v1/batch {}", numbers.map(put).collect::<Value>())));
 }
 
 /// Runs the last command in a message as it is printed, and returns all its output.
-fn run_printed(message: &str, node: &Node) -> String {
+pub(super) fn run_printed(message: &str, node: &Node) -> String {
     let command = &message[message.rfind("remex revert").unwrap() + "remex".len()..];
     let yes = if command.contains("--yes") { "" } else { " --yes" };
     let script = format!("\"$0\"{yes}{} 2>&1", command.trim_end());

@@ -25,6 +25,7 @@ mod as_tailfeather;
 mod bodies;
 mod browser;
 mod dialect_node;
+mod etcd_backups;
 mod force_new_cluster;
 mod hraftd;
 mod huffleraft;

@@ -2,6 +2,7 @@
 
 import { call } from '../api.js';
 import { display, fromText, fromWire, toText, toWire } from '../bytes.js';
+import { showDifference } from '../difference.js';
 import { h } from '../dom.js';
 import { count } from '../format.js';
 import { ask, field, input, select } from '../forms.js';
@@ -41,20 +42,23 @@ export function transferButton(subject) {
 async function previewTransfer(subject, target, isMove) {
   const [path, verb, past] = isMove ? ['/v1/move', 'Move', 'Moved'] : ['/v1/copy', 'Copy', 'Copied'];
   const request = { from: toWire(nameOf(subject)), to: toWire(target), prefix: 'prefix' in subject };
-  const plan = /** @type {Transferred} */ (await call('POST', path, { json: { ...request, dry_run: true } }));
+  const plan = /** @type {Transferred} */ (await call('POST', path, { query: { lines: true }, json: { ...request, dry_run: true } }));
+  const replaced = plan.keys.filter((it) => it.replaces && !it.equal).length;
   const showKey = (/** @type {WireKey} */ key) => h('span', { class: 'key' }, display(fromWire(key)));
   const label = `${verb} ${count(plan.count, 'key')}`;
   ask(`${label}?`, {
     body: [
       h('p', {}, `One revision writes the new keys${isMove ? ' and deletes the old ones' : ''}. The history stays under the old names.`),
-      plan.replaced > 0 && notice('warn', `This replaces ${count(plan.replaced, 'existing key')}.`),
+      replaced > 0 && notice('warn', `This replaces ${count(replaced, 'existing key')}.`),
       request.prefix && nameOf(subject).endsWith('/') && !target.endsWith('/') && notice('warn', 'The new prefix does not end with a slash.'),
       plan.warnings?.map((it) => notice('warn', prose(sentence(it)))),
-      scrolling('Keys', table(['From', 'To'], plan.keys.map(({ from, to, replaces }) =>
-        [showKey(from), [showKey(to), ' ', replaces && badge('exists', 'warn')]]))),
+      scrolling('Keys', table(['From', 'To'], plan.keys.map(({ from, to, replaces, equal }) =>
+        [showKey(from), [showKey(to), ' ', replaces && (equal ? badge('equal', 'good') : badge('exists', 'warn'))]]))),
+      replaced > 0 && scrolling('Changes', plan.changes.filter((it) => it.change === 'changed').map((it) => showDifference(it))),
+      replaced > 0 && plan.truncated && h('p', { class: 'muted' }, 'Only the first changes are shown.'),
     ],
     label,
-    tone: plan.replaced > 0 ? 'danger' : 'primary',
+    tone: replaced > 0 ? 'danger' : 'primary',
     async action() {
       const done = /** @type {Transferred} */ (await call('POST', path, { json: { ...request, if_revision: plan.revision } }));
       toast(`${past} ${count(done.count, 'key')} as revision ${done.revision}.`);

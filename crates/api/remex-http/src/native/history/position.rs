@@ -4,13 +4,14 @@ use remex_model::{
     DecodeError, Decoder, Encoder, Error, ErrorCode, HistoryPosition, Key, KeyRange, ReadHistory,
     Revision,
 };
-use remex_ops::diff::Comparison;
+use remex_ops::diff::{Comparison, Pair};
 
 use crate::native::cursor::{Stem, seal, unseal};
 
 /// The first byte of a cursor, which distinguishes it from the cursors of other paths.
 const HISTORY: u8 = b'h';
 const COMPARISON: u8 = b'c';
+const PAIR: u8 = b'p';
 
 /// Returns the cursor that continues a read at a position.
 pub(crate) fn of_history(read: &ReadHistory, next: &HistoryPosition) -> String {
@@ -39,11 +40,17 @@ pub(crate) fn to_history(text: &str, range: Option<&KeyRange>) -> Result<ReadHis
     check_range(&read.range, range).map(|()| read)
 }
 
-/// Returns the cursor that continues a comparison.
-pub(crate) fn of_comparison(rest: &Comparison) -> String {
+/// Returns the cursor that continues a comparison of two revisions, or of a pair of prefixes.
+pub(crate) fn of_comparison(rest: &Comparison, pair: Option<&Pair>) -> String {
     let (stem, range) = Stem::split(&rest.range);
     seal(|encoder| {
-        encoder.u8(COMPARISON);
+        match pair {
+            Some(pair) => {
+                encoder.u8(PAIR);
+                encoder.bytes(pair.new.as_bytes());
+            }
+            None => encoder.u8(COMPARISON),
+        }
         range.encode(encoder);
         encoder.u64(rest.from.get());
         encoder.u64(rest.to.get());
@@ -53,17 +60,25 @@ pub(crate) fn of_comparison(rest: &Comparison) -> String {
 }
 
 /// Parses a cursor of [`of_comparison`]. `range` is the range of the request, if it names one.
-pub(crate) fn to_comparison(text: &str, range: Option<&KeyRange>) -> Result<Comparison, Error> {
-    let rest = unseal(text, |decoder| {
-        decoder.version("cursor", &[COMPARISON])?;
+pub(crate) fn to_comparison(
+    text: &str,
+    range: Option<&KeyRange>,
+) -> Result<(Comparison, Option<Pair>), Error> {
+    let (rest, other) = unseal(text, |decoder| {
+        let other = match decoder.version("cursor", &[COMPARISON, PAIR])? {
+            PAIR => Some(Key::new(decoder.bytes("other prefix")?)),
+            _ => None,
+        };
         let range = KeyRange::decode(decoder)?;
         let (from, to) = (decoder.u64("from")?, decoder.u64("to")?);
         let mut rest = Comparison::new(range, Revision(from), Revision(to));
         rest.skips_history = decoder.bool("skips history")?;
         rest.after = decode_end(decoder, &mut rest.range)?;
-        Ok(rest)
+        Ok((rest, other))
     })?;
-    check_range(&rest.range, range).map(|()| rest)
+    check_range(&rest.range, range)?;
+    let pair = other.map(|other| Pair::of_range(&rest.range, other));
+    Ok((rest, pair))
 }
 
 /// Encodes the last key of the page, and the stem.

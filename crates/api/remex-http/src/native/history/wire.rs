@@ -122,6 +122,9 @@ pub(crate) struct DiffBody<'a> {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct DifferenceBody<'a> {
     key: KeyBody<'a>,
+    /// With the parameter `with`: the name of the key on the new side.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) with: Option<KeyBody<'a>>,
     /// `added`, `changed` or `removed`.
     change: &'static str,
     from_revision: Option<u64>,
@@ -184,6 +187,7 @@ impl<'a> From<&'a KeyDifference> for DifferenceBody<'a> {
         let digest = |it: &'a Digest| DigestBody { bytes: it.bytes, sha256: &it.sha256 };
         Self {
             key: KeyBody(&key.key),
+            with: None,
             change: key.change.as_str(),
             from_revision: key.from_revision.map(Revision::get),
             to_revision: key.to_revision.map(Revision::get),

@@ -3,13 +3,14 @@
 use axum::Extension;
 use axum::extract::Request;
 use http::StatusCode;
-use remex_model::{Revision, Written};
-use remex_ops::Call;
+use remex_model::{Error, Revision, Written};
 use remex_ops::copy::{self, CopiedKey, CopyKeys};
+use remex_ops::{Call, diff};
 use serde::{Deserialize, Serialize};
 
 use super::body;
-use crate::native::history::wire::KeyField;
+use crate::native::history::readable::Forms;
+use crate::native::history::wire::{DifferenceBody, KeyField};
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
 use crate::native::wire::KeyBody;
@@ -53,6 +54,10 @@ pub(super) struct CopiedBody<'a> {
     siblings: usize,
     /// What happens to locks, to keys with leases, and to siblings.
     warnings: Vec<String>,
+    /// How the keys with the new names change. Empty in the response to a retry.
+    changes: Vec<DifferenceBody<'a>>,
+    /// Whether `changes` lacks keys, because it would be too large.
+    truncated: bool,
 }
 
 /// The old and the new name of a key.
@@ -61,13 +66,20 @@ pub(super) struct CopiedBody<'a> {
 struct CopiedKeyBody<'a> {
     from: KeyBody<'a>,
     to: KeyBody<'a>,
-    /// Whether a key with the new name loses its value.
+    /// Whether a key with the new name is overwritten.
     replaces: bool,
+    /// Whether a key with the new name has the same value and lease already.
+    equal: bool,
 }
 
 impl<'a> From<&'a CopiedKey> for CopiedKeyBody<'a> {
     fn from(key: &'a CopiedKey) -> Self {
-        Self { from: KeyBody(&key.from), to: KeyBody(&key.to), replaces: key.replaces }
+        Self {
+            from: KeyBody(&key.from),
+            to: KeyBody(&key.to),
+            replaces: key.replaces,
+            equal: key.is_equal,
+        }
     }
 }
 
@@ -82,7 +94,9 @@ pub(crate) async fn move_keys(Extension(call): Extension<Call>, request: Request
 async fn execute(call: Call, request: Request, is_move: bool) -> HandlerResult {
     let (parts, body) = request.into_parts();
     precondition::none(&parts.headers)?;
-    let is_pretty = Query::parse(parts.uri.query(), &["pretty"])?.flag("pretty")?;
+    let query = Query::parse(parts.uri.query(), &["lines", "show_secrets", "pretty"])?;
+    let forms = Forms::parse(&query)?;
+    let is_pretty = query.flag("pretty")?;
     let body: CopyBody = body::parse(&body::writes(&call, &parts, body, "request").await?, HINT)?;
     let keys = CopyKeys {
         from: body.from.into_key()?,
@@ -94,6 +108,10 @@ async fn execute(call: Call, request: Request, is_move: bool) -> HandlerResult {
     };
     let request_key = idempotency::request_key(&parts.headers)?;
     let copied = Box::pin(copy::copy(&call, &keys, request_key)).await?;
+    let changed_keys = copied.changes.len();
+    // The keys may be written by now, so a failure must not claim the opposite.
+    let changes = diff::describe(copied.changes).await.map_err(Error::effect_unknown)?;
+    let changes = forms.add_to(changes).await.map_err(Error::effect_unknown)?;
     let body = CopiedBody {
         revision: copied.revision.get(),
         applied: !keys.is_dry_run,
@@ -102,6 +120,8 @@ async fn execute(call: Call, request: Request, is_move: bool) -> HandlerResult {
         keys: copied.keys.iter().map(CopiedKeyBody::from).collect(),
         siblings: copied.effects.siblings(),
         warnings: copied.effects.warnings(),
+        changes: changes.iter().map(DifferenceBody::from).collect(),
+        truncated: changes.len() < changed_keys,
     };
     let written =
         Written { revision: copied.revision, results: Vec::new(), repeated: copied.is_repeated };

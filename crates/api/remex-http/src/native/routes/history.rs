@@ -7,9 +7,9 @@ use http::header::LINK;
 use http::request::Parts;
 use http::{HeaderValue, StatusCode};
 use remex_model::{
-    Consistency, Error, ErrorCode, Get, HistoryEnd, KeyRange, Limits, Moment, ReadOptions,
+    Consistency, Error, ErrorCode, Get, HistoryEnd, Key, KeyRange, Limits, Moment, ReadOptions,
 };
-use remex_ops::diff::{self, Comparison};
+use remex_ops::diff::{self, Comparison, Pair};
 use remex_ops::{Call, history};
 
 use super::body;
@@ -20,6 +20,7 @@ use crate::native::history::wire::{
 use crate::native::history::{position, request};
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
+use crate::native::wire::KeyBody;
 use crate::native::{convert, path, value};
 
 const HISTORY_PARAMETERS: [&str; 12] = [
@@ -36,9 +37,10 @@ const HISTORY_PARAMETERS: [&str; 12] = [
     "consistency",
     "pretty",
 ];
-const DIFF_PARAMETERS: [&str; 10] = [
+const DIFF_PARAMETERS: [&str; 11] = [
     "key",
     "prefix",
+    "with",
     "from",
     "to",
     "limit",
@@ -63,7 +65,7 @@ struct Paged<'a> {
 
 impl<'a> Paged<'a> {
     fn parse(call: &Call, parts: &'a Parts, known: &[&'static str]) -> Result<Self, Error> {
-        let query = Query::parse_binary(parts.uri.query(), known, &["key", "prefix"])?;
+        let query = Query::parse_binary(parts.uri.query(), known, &["key", "prefix", "with"])?;
         Ok(Self {
             range: request::range(&query, path::placeholders(parts).next())?,
             moments: (request::moment(&query, "from")?, request::moment(&query, "to")?),
@@ -77,6 +79,18 @@ impl<'a> Paged<'a> {
 
     fn range_or_all(&self) -> KeyRange {
         self.range.clone().unwrap_or_else(KeyRange::all)
+    }
+
+    /// Returns the two sides of a request with the parameter `with`.
+    fn pair(&self) -> Result<Option<Pair>, Error> {
+        let Some(other) = self.query.bytes("with")? else { return Ok(None) };
+        match &self.range {
+            Some(range) => Ok(Some(Pair::of_range(range, Key::new(other)))),
+            None => {
+                Err(Error::new(ErrorCode::BadRequest, "`with` needs a key or a prefix to compare")
+                    .hint("add the parameter `key` or `prefix`"))
+            }
+        }
     }
 
     /// Adds the link to the next page.
@@ -132,18 +146,31 @@ pub(super) async fn end_body<'a>(call: &Call, end: Option<&'a HistoryEnd>) -> Op
 
 pub(crate) async fn differences(Extension(call): Extension<Call>, parts: Parts) -> HandlerResult {
     let paged = Paged::parse(&call, &parts, &DIFF_PARAMETERS)?;
-    let (comparison, end, call, consistency) = match paged.query.text("cursor") {
-        Some(cursor) => {
-            (position::to_comparison(cursor, paged.range.as_ref())?, None, call, paged.consistency)
+    let cursor = paged.query.text("cursor");
+    let (comparison, pair, end) = match (cursor, paged.pair()?) {
+        (Some(cursor), _) => {
+            let (comparison, pair) = position::to_comparison(cursor, paged.range.as_ref())?;
+            (comparison, pair, None)
         }
-        None => {
+        (None, Some(pair)) => {
+            (pair.begin(&call, paged.moments, paged.consistency).await?, Some(pair), None)
+        }
+        (None, None) => {
             let range = paged.range_or_all();
             let (comparison, end) =
                 Comparison::of_moments(&call, range, paged.moments, paged.consistency).await?;
-            (comparison, end, call.with_follow_up(true), Consistency::Stale)
+            (comparison, None, end)
         }
     };
-    let page = diff::page(&call, &comparison, paged.limit, consistency).await?;
+    // The start of a comparison has already waited for all earlier writes.
+    let (call, consistency) = match cursor {
+        Some(_) => (call, paged.consistency),
+        None => (call.with_follow_up(true), Consistency::Stale),
+    };
+    let page = match &pair {
+        Some(pair) => pair.page(&call, &comparison, paged.limit, consistency).await?,
+        None => diff::page(&call, &comparison, paged.limit, consistency).await?,
+    };
     let (count, mut next) = (page.items.len(), page.next);
     let differences = paged.forms.add_to(page.items).await?;
     if differences.len() < count {
@@ -151,9 +178,16 @@ pub(crate) async fn differences(Extension(call): Extension<Call>, parts: Parts) 
         next = next.as_ref().unwrap_or(&comparison).continued(last);
     }
     let end = end_body(&call, end.as_ref()).await;
-    let next = next.as_ref().map(position::of_comparison);
+    let next = next.map(|rest| position::of_comparison(&rest, pair.as_ref()));
     let (from, to) = (comparison.from.get(), Some(comparison.to.get()));
-    let items = differences.iter().map(DifferenceBody::from).collect();
+    let mut new_names = Vec::new();
+    if let Some(pair) = &pair {
+        new_names.extend(differences.iter().map(|it| pair.new_name(&it.stored.key)));
+    }
+    let mut items: Vec<_> = differences.iter().map(DifferenceBody::from).collect();
+    for (item, name) in items.iter_mut().zip(&new_names) {
+        item.with = Some(KeyBody(name));
+    }
     let body = DiffBody { from, to, items, next: next.as_deref(), end };
     let mut response = response::json(StatusCode::OK, &body, paged.is_pretty);
     paged.link(&mut response, parts.uri.path(), next.as_deref());

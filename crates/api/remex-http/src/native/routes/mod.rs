@@ -39,6 +39,7 @@ mod openapi;
 mod patch;
 mod quotas;
 mod revert;
+mod revert_backup;
 mod router;
 mod row;
 mod sessions;

@@ -5,7 +5,7 @@ use axum::extract::Request;
 use http::StatusCode;
 use remex_model::{Error, ErrorCode, Key, Revision, Value, Written};
 use remex_ops::Call;
-use remex_ops::revert::{self, Revert};
+use remex_ops::revert::{self, Revert, Reverted};
 use serde::{Deserialize, Serialize};
 
 use super::body;
@@ -37,7 +37,7 @@ pub(super) struct RevertRequestBody {
     /// Revert only the keys that fit into one write. The `next` of the response is the `start` of the next step.
     #[serde(default)]
     steps: bool,
-    start: Option<KeyField>,
+    pub(super) start: Option<KeyField>,
 }
 
 /// The result of a revert.
@@ -62,7 +62,7 @@ pub(super) struct RevertBody<'a> {
 }
 
 impl RevertRequestBody {
-    fn into_revert(self) -> Result<Revert, Error> {
+    pub(super) fn into_revert(self) -> Result<Revert, Error> {
         let invalid = |detail| Err(Error::new(ErrorCode::BadRequest, detail).hint(BODY_HINT));
         let to = self.to.into_moment("to")?;
         let mut revert = match (self.key, self.prefix) {
@@ -95,6 +95,15 @@ pub(crate) async fn execute(Extension(call): Extension<Call>, request: Request) 
     drop(body);
     let request_key = idempotency::request_key(&parts.headers)?;
     let reverted = Box::pin(revert::revert(&call, &revert, request_key)).await;
+    respond(&revert, reverted, forms, is_pretty).await
+}
+
+pub(super) async fn respond(
+    revert: &Revert,
+    reverted: Result<Reverted, Error>,
+    forms: Forms,
+    is_pretty: bool,
+) -> HandlerResult {
     let reverted = reverted.map_err(|error| match error.code {
         ErrorCode::RequestTooLarge if !revert.in_steps => error.hint(STEPS_HINT),
         _ => error,

@@ -15,7 +15,7 @@ use super::row::{Operation, Row};
 use super::{
     audit, auth, backups, batch, certificates, cluster, collection, console, copy, errors, export,
     forget, health, history, key, kube, leases, locks, members, monitor, node, openapi, quotas,
-    revert, sessions, settings, transaction, watch,
+    revert, revert_backup, sessions, settings, transaction, watch,
 };
 use crate::native::path;
 use crate::native::response::HandlerResult;
@@ -80,6 +80,9 @@ pub(super) static ROUTES: &[Row] = &[
         .route(Transaction)
         .computing()
         .listed("", "give a key or a prefix its earlier state"),
+    row!("/v1/revert/backup", POST(revert_to_backup, revert_backup::execute, ReadWrite, Backup))
+        .route(Transaction)
+        .job(),
     row!("/v1/copy", POST(copy_keys, copy::copy_keys, Read, Fields))
         .route(Transaction)
         .computing()

@@ -1,9 +1,10 @@
-//! `remex diff`: compares a key or a prefix at two moments.
+//! `remex diff`: compares a key or a prefix at two moments, or with another one.
 
 use std::ffi::OsString;
+use std::os::unix::ffi::OsStrExt;
 
 use clap::Args;
-use remex_client::{DiffPage, Moment};
+use remex_client::{ChangeType, DiffPage, Error, KeyDifference, Moment};
 
 use super::report::{self, JsonPages};
 use super::subject::Subject;
@@ -11,13 +12,13 @@ use crate::commands::selection;
 use crate::options::{self, Globals};
 use crate::session::Session;
 use crate::terminal::diff::Printer;
-use crate::terminal::exit::Failure;
+use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 
 /// Maximum number of keys in one request.
 const PAGE_KEYS: usize = 1000;
 
-/// Show how a key has changed
+/// Show how a key has changed, or how it differs from another one
 #[derive(Debug, Args)]
 #[command(
     override_usage = "remex diff [OPTIONS] <KEY | --prefix P> [FROM [TO]]",
@@ -25,16 +26,21 @@ const PAGE_KEYS: usize = 1000;
 Without FROM, shows the last change. Without TO, compares FROM with the current state. Each is a
 revision such as 41, an age such as 10m, or a time such as 14:05, yesterday or 2026-12-24T18:00.
 
+With --with, the other key or prefix is the new side, and both are current unless FROM or TO is given.
+Keys under two prefixes belong together if the rest of their names is equal.
+
 JSON and objects of Kubernetes are compared by path, text by line, and other bytes by size and SHA-256.
 
 Exit code 3 if the key does not exist and has no history, or if FROM or TO is not in the history.
+With --with, it is 3 if one of the two keys does not exist, or if both prefixes are empty.
 Output formats: value (default, text), ndjson (one key per line), json.
 
 Examples:
   remex diff app/config
   remex diff app/config 41 57
   remex diff --prefix app/ 10m
-  remex diff app/config --to 57"
+  remex diff app/config --to 57
+  remex diff --prefix production/ --with staging/"
 )]
 pub(crate) struct Diff {
     /// The key, and then FROM and TO
@@ -43,6 +49,9 @@ pub(crate) struct Diff {
     /// Compare all keys that start with P
     #[arg(long, value_name = "P", num_args = 0..=1, default_missing_value = selection::NO_VALUE)]
     prefix: Option<OsString>,
+    /// Compare with this key, or after --prefix with this prefix
+    #[arg(long, value_name = "OTHER")]
+    with: Option<OsString>,
     /// The same as FROM
     #[arg(long, value_name = "WHEN", value_parser = options::moment)]
     from: Option<Moment>,
@@ -55,30 +64,47 @@ pub(crate) struct Diff {
 }
 
 impl Diff {
-    pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
+    pub(crate) async fn run(mut self, globals: &Globals) -> Result<(), Failure> {
         let offered = [Format::Value, Format::Table, Format::Ndjson, Format::Json];
         let mut json = JsonPages::new(output::choose(globals.output, &offered)?);
         let show_secrets = self.show_secrets;
+        let other = self.with.take();
         let (subject, [from, to]) = self.parse()?;
         let mut diff = subject.diff(globals);
+        if let Some(other) = &other {
+            if other.is_empty() && !subject.is_prefix {
+                return Err(Failure::usage("the key after --with is empty").hint("name a key"));
+            }
+            diff = diff.with(other.as_bytes());
+        }
         diff.show_secrets = show_secrets;
         (diff.from, diff.to, diff.limit) = (from, to, Some(PAGE_KEYS));
         let (session, mut printer) = (Session::open(globals)?, Printer::new(globals.color));
         let mut is_empty = true;
         loop {
-            let response = session.send(&diff.call()).await?;
+            let response = session.send(&diff.call()).await.map_err(|error| match other {
+                Some(_) => explain_pair_error(error, &subject),
+                None => error.into(),
+            })?;
             let page: DiffPage = response.json()?;
             let is_last = page.next.is_none();
             is_empty &= page.items.is_empty();
             if is_empty && is_last {
-                explain_empty(&session, &subject, &page, from.is_none()).await?;
+                match &other {
+                    Some(other) => globals.note(&format!(
+                        "no differences between '{}' and '{}'",
+                        subject.text,
+                        other.display()
+                    )),
+                    None => explain_empty(&session, &subject, &page, from.is_none()).await?,
+                }
             }
             match &mut json {
                 Some(json) => {
                     let head = format!("\"from\":{},\"to\":{}", page.from, newer_side(&page));
                     json.print(&head, &response, is_last)?;
                 }
-                None => page.items.iter().try_for_each(|item| printer.print(item))?,
+                None => page.items.iter().try_for_each(|item| print(item, &mut printer))?,
             }
             if is_last {
                 return Ok(());
@@ -113,6 +139,30 @@ pub(crate) fn add_moments(
         }
     }
     Ok(moments)
+}
+
+fn print(item: &KeyDifference, printer: &mut Printer) -> Result<(), Failure> {
+    let Some(other) = &item.with else { return printer.print(item) };
+    let key = &item.key;
+    let heading = match item.change {
+        ChangeType::Changed => format!("{key} → {other} (changed)"),
+        ChangeType::Added => format!("{other} (added; {key} does not exist)"),
+        ChangeType::Removed => format!("{key} (removed; {other} does not exist)"),
+    };
+    printer.print_under(&heading, item)
+}
+
+fn explain_pair_error(error: Error, subject: &Subject) -> Failure {
+    match error.code.as_str() {
+        "key_not_found" if !subject.is_prefix => Failure::from(error)
+            .hint("to compare all keys that start with these texts, add --prefix"),
+        "unknown_parameter" => {
+            let node = &error.problem.endpoint;
+            Failure::new(Exit::Failure, format!("the node at {node} cannot compare two keys"))
+                .hint("use a node of release 0.5 or later")
+        }
+        _ => error.into(),
+    }
 }
 
 fn newer_side(page: &DiffPage) -> u64 {

@@ -5,4 +5,5 @@ pub(super) mod forget;
 pub(super) mod log;
 pub(super) mod report;
 pub(super) mod revert;
-mod subject;
+mod saved;
+pub(super) mod subject;

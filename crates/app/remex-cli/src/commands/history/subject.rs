@@ -2,8 +2,10 @@
 
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt;
+use std::slice;
 
 use remex_client::{Diff, History, HistoryEnd, HistoryPage, Moment, Revert};
+use remex_model::{Key, KeyRange};
 
 use super::report;
 use crate::commands::selection::{self, Selection};
@@ -15,7 +17,7 @@ use crate::terminal::shell;
 
 /// One key or a prefix. It may have any bytes, like the keys of etcd clients.
 #[derive(Debug)]
-pub(super) struct Subject {
+pub(crate) struct Subject {
     bytes: Vec<u8>,
     /// The bytes for messages.
     pub(super) text: String,
@@ -36,6 +38,44 @@ impl Subject {
         Ok(Self { bytes: key.or(prefix).unwrap_or_default().into_vec(), text, is_prefix })
     }
 
+    /// Returns at least one key or at least one prefix, in the given order. Leaves out those that another one includes.
+    pub(crate) fn several(
+        keys: Vec<OsString>,
+        mut prefixes: Vec<OsString>,
+    ) -> Result<Vec<Self>, Failure> {
+        // With a key, `Subject::new` accepts only a `--prefix` without a value, and then takes the key as the prefix.
+        let mut given = Vec::new();
+        if keys.is_empty() {
+            for prefix in prefixes {
+                given.push(Self::new(None, Some(prefix))?);
+            }
+        } else {
+            prefixes.sort_by_key(|prefix| prefix == selection::NO_VALUE);
+            for key in keys {
+                given.push(Self::new(Some(key), prefixes.first().cloned())?);
+            }
+        }
+        let mut subjects: Vec<Self> = Vec::new();
+        for subject in given {
+            if !subjects.iter().any(|kept| kept.includes(&subject)) {
+                subjects.retain(|kept| !subject.includes(kept));
+                subjects.push(subject);
+            }
+        }
+        Ok(subjects)
+    }
+
+    fn includes(&self, other: &Self) -> bool {
+        self.range().contains(&other.bytes)
+    }
+
+    pub(super) fn range(&self) -> KeyRange {
+        match self.is_prefix {
+            true => KeyRange::prefix(self.bytes.clone()),
+            false => KeyRange::single(&Key::new(self.bytes.clone())),
+        }
+    }
+
     pub(super) fn history(&self, globals: &Globals) -> History {
         let mut history =
             if self.is_prefix { History::prefix(&self.bytes) } else { History::key(&self.bytes) };
@@ -50,7 +90,7 @@ impl Subject {
         diff
     }
 
-    pub(super) fn revert(&self, to: Moment) -> Revert {
+    pub(crate) fn revert(&self, to: Moment) -> Revert {
         if self.is_prefix { Revert::prefix(&self.bytes, to) } else { Revert::key(&self.bytes, to) }
     }
 
@@ -61,15 +101,33 @@ impl Subject {
 
     /// Returns a `remex` command for the same keys, with options that each begin with a space.
     pub(super) fn command_with(&self, name: &str, options: &str, globals: &Globals) -> String {
+        Self::command_for_all(slice::from_ref(self), name, options, globals)
+    }
+
+    /// Like [`Subject::command_with`], for several keys or several prefixes.
+    pub(crate) fn command_for_all(
+        subjects: &[Self],
+        name: &str,
+        options: &str,
+        globals: &Globals,
+    ) -> String {
+        let words: String = subjects.iter().map(|it| format!(" {}", it.argument())).collect();
+        let looks_like_option = |it: &Self| !it.is_prefix && it.text.starts_with('-');
+        if subjects.iter().any(looks_like_option) {
+            return format!("{} --{words}", globals.suggest(&format!("{name}{options}")));
+        }
+        globals.suggest(&format!("{name}{words}{options}"))
+    }
+
+    fn argument(&self) -> String {
         let word = match on_a_line(&self.text, usize::MAX).as_bytes() == self.bytes {
             true => shell::quoted(&self.text),
             false => format!("$'{}'", self.bytes.escape_ascii()),
         };
         match (self.is_prefix, self.text.starts_with('-')) {
-            (true, true) => globals.suggest(&format!("{name} --prefix={word}{options}")),
-            (true, false) => globals.suggest(&format!("{name} --prefix {word}{options}")),
-            (false, true) => format!("{} -- {word}", globals.suggest(&format!("{name}{options}"))),
-            (false, false) => globals.suggest(&format!("{name} {word}{options}")),
+            (true, true) => format!("--prefix={word}"),
+            (true, false) => format!("--prefix {word}"),
+            (false, _) => word,
         }
     }
 

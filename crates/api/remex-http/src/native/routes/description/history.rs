@@ -1,6 +1,6 @@
 //! The operations on the past of keys.
 
-use remex_model::ErrorCode::{LeaseNotFound, RevisionMismatch, ValueTooLarge};
+use remex_model::ErrorCode::{KeyNotFound, LeaseNotFound, RevisionMismatch, ValueTooLarge};
 
 use super::operation::{Api, KEY_ERRORS, REVISION_ERRORS};
 use super::parameters::Kind::{Opaque, Switch};
@@ -10,6 +10,7 @@ use super::parameters::{
 use crate::native::history::wire::{CompareBody, DetailBody, DiffBody, HistoryBody};
 use crate::native::routes::forget::{ForgetBody, ForgottenBody};
 use crate::native::routes::revert::{RevertBody, RevertRequestBody};
+use crate::native::routes::revert_backup::BackupRevertBody;
 
 const SELECTION: &[Parameter] = &[
     Parameter("key", Opaque, "Select this key."),
@@ -21,7 +22,7 @@ const SELECTION: &[Parameter] = &[
     CONSISTENCY,
 ];
 
-const FORMS: &[Parameter] = &[
+pub(super) const FORMS: &[Parameter] = &[
     Parameter("lines", Switch, "Add `hunks` of the indented text to differences of JSON."),
     SHOW_SECRETS,
 ];
@@ -60,18 +61,40 @@ pub(super) fn describe(api: &mut Api) {
         .errors(KEY_ERRORS)
         .errors(REVISION_ERRORS)
         .errors(&[LeaseNotFound, RevisionMismatch, ValueTooLarge]);
+    api.add("revert_to_backup", "Give a key or a prefix its state in a backup")
+        .details(
+            "The request is a revert whose earlier keys are in the body instead of the history.",
+        )
+        .query(FORMS)
+        .idempotent()
+        .body::<BackupRevertBody>()
+        .json::<RevertBody<'_>>(200, "The changes, and whether they were written.")
+        .response_headers(&[REVISION, REPLAYED])
+        .errors(KEY_ERRORS)
+        .errors(REVISION_ERRORS)
+        .errors(&[KeyNotFound, LeaseNotFound, RevisionMismatch, ValueTooLarge]);
     api.add("forget_key", "Erase the earlier values of a key")
         .details("The current value stays. The caller needs the permission `admin` for the key.")
         .body::<ForgetBody>()
         .json::<ForgottenBody<'_>>(200, "What the request has erased, or would erase.")
         .errors(KEY_ERRORS);
+    describe_differences(api);
+}
+
+fn describe_differences(api: &mut Api) {
     api.add("diff_revisions", "Compare keys at two moments")
         .details("Without `from` and `to`, the response shows the last change.")
         .query(SELECTION)
+        .query(&[Parameter(
+            "with",
+            Opaque,
+            "Compare with this other key or prefix. Both moments are now by default.",
+        )])
         .query(FORMS)
         .json::<DiffBody<'_>>(200, "A page of differences.")
         .response_headers(&[LINK])
         .errors(KEY_ERRORS)
+        .errors(&[KeyNotFound])
         .errors(REVISION_ERRORS);
     api.add("diff_value", "Compare a stored value with another value")
         .details("The request writes nothing.")

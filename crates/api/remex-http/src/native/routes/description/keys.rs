@@ -6,6 +6,7 @@ use remex_model::ErrorCode::{
 use remex_model::Reason;
 use serde_json::json;
 
+use super::history::FORMS;
 use super::operation::{
     Api, BYTES, JSON, KEY_ERRORS, NDJSON, Operation, REVISION_ERRORS, TEXT, bytes, stream_of, text,
 };
@@ -201,6 +202,7 @@ fn many_keys(api: &mut Api) {
     {
         api.add(id, summary)
             .details("All keys change in one revision. Keys that have the new names are replaced.")
+            .query(FORMS)
             .idempotent()
             .body::<CopyBody>()
             .json::<CopiedBody<'_>>(200, "The keys, and whether they were written.")

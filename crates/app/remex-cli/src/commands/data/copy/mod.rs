@@ -1,11 +1,16 @@
 //! `remex cp` and `remex mv`: copy or move a key or a prefix.
 
+mod report;
+
+use std::ffi::OsString;
 use std::io::{self, IsTerminal};
 
 use clap::Args;
-use remex_client::{Copied, CopiedKey, CopyKeys, Response};
+use remex_client::{Copied, CopyKeys, Response};
 
-use crate::commands::dry_run::{self, DryRun};
+use self::report::{Report, describe, loses_value};
+use crate::commands::dry_run::DryRun;
+use crate::commands::history::subject::Subject;
 use crate::commands::transfer::counted;
 use crate::commands::warnings::Warnings;
 use crate::options::Globals;
@@ -18,7 +23,8 @@ All keys change in one revision, or none does. They keep their types and their l
 copy expires with its source. Locks and elections are skipped. A warning names such keys.
 If TO ends with a slash, a single key goes into that folder.
 
-The command asks before it replaces a key. Without a terminal, that needs --yes.
+The command shows the differences and asks before it replaces a key that is not equal. Without a
+terminal, that needs --yes. Afterwards, it prints the command that takes the write back.
 --prefix app/dev also takes app/devices/1: the command asks on a terminal, and otherwise warns.
 
 Exit code 3 if FROM does not exist, 4 if a key has changed meanwhile, 9 without a confirmation.
@@ -78,6 +84,9 @@ struct Keys {
     prefix: bool,
     #[command(flatten)]
     dry_run: DryRun,
+    /// Show the values of Secrets of Kubernetes
+    #[arg(long)]
+    show_secrets: bool,
 }
 
 impl Keys {
@@ -85,32 +94,45 @@ impl Keys {
         let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
         let (verb, done) = if is_move { ("move", "moved") } else { ("copy", "copied") };
         let mut request = CopyKeys::new(&self.from, self.destination());
-        (request.prefix, request.delete_source) = (self.prefix, is_move);
+        request.prefix = self.prefix;
+        request.delete_source = is_move;
+        request.show_secrets = self.show_secrets;
+        let report = Report { verb, request: &request, format, globals };
         let mut warnings = Warnings::default();
+        let mut is_shown = false;
+        let mut write = request.clone();
         if self.dry_run.is_on || !globals.yes {
-            request.dry_run = true;
-            let response = send(&request, globals).await?;
+            let mut dry_run = request.clone();
+            dry_run.dry_run = true;
+            let response = send(&dry_run, globals).await?;
             let preview: Copied = response.json()?;
             warnings.print_new(preview.warnings.clone());
             if self.dry_run.is_on {
-                let actions: Vec<_> = preview.keys.iter().map(|key| describe(verb, key)).collect();
-                return dry_run::print_with(globals, &actions, response.json()?);
+                return report.print_dry_run(&preview, &response);
             }
             if let Some(action) = self.surprise(verb, &preview) {
+                report.print_preview(&preview)?;
+                is_shown = true;
                 let action = output::on_a_line(&action, 600);
                 output::require_terminal(&action, verb)?;
                 let question = format!("This will {action}. Continue? [y/N] ");
                 output::confirm(&question, &["y", "yes"], &format!("nothing was {done}")).await?;
             }
-            (request.dry_run, request.if_revision) = (false, Some(preview.revision));
+            write.if_revision = Some(preview.revision);
         }
-        let response = send(&request, globals).await?;
-        let Copied { count, revision, warnings: latest, .. } = response.json()?;
-        warnings.print_new(latest);
+        let response = send(&write, globals).await?;
+        let copied: Copied = response.json()?;
+        warnings.print_new(copied.warnings.clone());
         if format == Format::Json {
-            return output::document(&response.body);
+            output::document(&response.body)?;
+        } else {
+            if !is_shown && !globals.quiet {
+                report.print_replaced(&copied)?;
+            }
+            let count = counted(copied.count, "key");
+            output::line(&format!("{done} {count} at revision {}", copied.revision))?;
         }
-        output::line(&format!("{done} {} at revision {revision}", counted(count, "key")))
+        note_undo(&request, &copied, globals).await
     }
 
     fn destination(&self) -> String {
@@ -121,7 +143,7 @@ impl Keys {
     /// Returns an action that needs a confirmation: it replaces keys, or a slash seems to be missing.
     fn surprise(&self, verb: &str, preview: &Copied) -> Option<String> {
         let is_folder = |prefix: &str| prefix.is_empty() || prefix.ends_with('/');
-        let replaced: Vec<_> = preview.keys.iter().filter(|key| key.replaces).collect();
+        let replaced: Vec<_> = preview.keys.iter().filter(|key| loses_value(key)).collect();
         match replaced[..] {
             [] if self.prefix && is_folder(&self.from) != is_folder(&self.to) => {
                 Some(describe(verb, preview.keys.first()?) + " (only one prefix ends with a slash)")
@@ -143,8 +165,45 @@ fn is_interactive() -> bool {
     io::stdin().is_terminal() && io::stderr().is_terminal()
 }
 
-fn describe(verb: &str, CopiedKey { from, to, replaces, .. }: &CopiedKey) -> String {
-    format!("{verb} '{from}' to '{to}'{}", if *replaces { ", and replace its value" } else { "" })
+/// Prints the command that takes the write back.
+async fn note_undo(request: &CopyKeys, copied: &Copied, globals: &Globals) -> Result<(), Failure> {
+    // The response to a retry has no keys.
+    let are_all_equal = !copied.keys.is_empty() && copied.keys.iter().all(|key| key.equal);
+    if globals.quiet || (are_all_equal && !request.delete_source) {
+        return Ok(());
+    }
+    // The source returns first, so that no value is missing between the two writes of the undo.
+    let mut names = Vec::new();
+    if request.delete_source {
+        names.push(OsString::from(&request.from));
+    }
+    names.push(OsString::from(&request.to));
+    let subjects = match request.prefix {
+        true => Subject::several(Vec::new(), names)?,
+        false => Subject::several(names, Vec::new())?,
+    };
+    let before = copied.revision.saturating_sub(1);
+    // A revert checks all keys of its prefix and writes the old values, so it can exceed a limit that the copy has not.
+    let session = Session::open(globals)?;
+    let mut steps = "";
+    for subject in &subjects {
+        let dry_run = subject.revert(before.into()).dry_run();
+        match session.client.revert(&dry_run).await {
+            Err(error) if error.code == "request_too_large" => steps = " --steps",
+            Err(error) if error.code == "compacted" => {
+                globals.note(
+                    "this cannot be undone, because the history no longer has the earlier state",
+                );
+                return Ok(());
+            }
+            // The keys are written, so a failed check must not fail the command.
+            Ok(_) | Err(_) => {}
+        }
+    }
+    let options = format!(" --to {before}{steps}");
+    let undo = Subject::command_for_all(&subjects, "revert", &options, globals);
+    globals.note(&format!("to undo this: {undo}"));
+    Ok(())
 }
 
 /// Uses a new client, because the time that the user needs to confirm must not count for `--timeout`.

@@ -83,16 +83,7 @@ impl Client {
         let endpoint = &pool.endpoint;
         let mut error = match timeout_at(deadline, work).await {
             Ok(Ok(done)) => return Ok(done),
-            Ok(Err(Failure::NotSent(cause) | Failure::Lost(cause)))
-                if let Some(reason) = remex_tls::explain_refusal(&*cause) =>
-            {
-                let detail = format!("cannot use TLS with {endpoint}: {reason}");
-                Error::new(Code::CERTIFICATE_REFUSED, Outcome::NotApplied, detail)
-                    .hint("check the trusted CAs and the client certificate")
-                    .caused_by(cause)
-            }
-            Ok(Err(Failure::NotSent(cause))) => not_sent(endpoint, cause),
-            Ok(Err(Failure::Lost(cause))) => lost(endpoint, cause, call.outcome_after_sending()),
+            Ok(Err(failure)) => describe_failure(endpoint, call, failure),
             Err(_elapsed) => {
                 let waited_ms = start.elapsed().as_millis();
                 let detail = format!("no response from {endpoint} within {waited_ms} ms");
@@ -107,6 +98,22 @@ impl Client {
         }
         error.problem.endpoint = endpoint.to_string();
         Err(error)
+    }
+}
+
+/// Converts the failure of a connection.
+pub(crate) fn describe_failure(endpoint: &Endpoint, call: &Call, failure: Failure) -> Error {
+    match failure {
+        Failure::NotSent(cause) | Failure::Lost(cause)
+            if let Some(reason) = remex_tls::explain_refusal(&*cause) =>
+        {
+            let detail = format!("cannot use TLS with {endpoint}: {reason}");
+            Error::new(Code::CERTIFICATE_REFUSED, Outcome::NotApplied, detail)
+                .hint("check the trusted CAs and the client certificate")
+                .caused_by(cause)
+        }
+        Failure::NotSent(cause) => not_sent(endpoint, cause),
+        Failure::Lost(cause) => lost(endpoint, cause, call.outcome_after_sending()),
     }
 }
 

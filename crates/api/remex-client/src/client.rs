@@ -347,7 +347,7 @@ impl Client {
     }
 
     /// Returns the pools of all endpoints with their positions, starting with the preferred endpoint.
-    fn pools(&self) -> impl Iterator<Item = (usize, &Pool)> {
+    pub(crate) fn pools(&self) -> impl Iterator<Item = (usize, &Pool)> {
         let first = self.shared.preferred.load(Ordering::Relaxed);
         self.shared.pools.iter().enumerate().cycle().skip(first).take(self.shared.pools.len())
     }

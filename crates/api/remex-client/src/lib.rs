@@ -59,6 +59,8 @@ mod browse;
 mod cache;
 mod call;
 mod client;
+#[doc(hidden)]
+pub mod console;
 mod copy;
 mod delete;
 mod deprecated;

@@ -22,6 +22,13 @@ export const ENDPOINT = new URL('..', location.origin + location.pathname).href.
 /** Whether reads of keys accept what this node has, because the cluster has no quorum. */
 export const reads = { areStale: false };
 
+/**
+ * Behind `remex console`, the options with which a command reaches the cluster. The URL of the page then has a secret, which
+ * must not become part of a command line.
+ * @type {{commandOptions: string | null}}
+ */
+export const relay = { commandOptions: null };
+
 const TOKEN = 'remex.token';
 
 /** An error response, or a request without a response of the node, whose status is 0. */
@@ -106,11 +113,14 @@ export async function send(method, path, { query = {}, json, body, headers, sign
   } catch {
     signal?.throwIfAborted();
     throw new ApiError(0, {
-      detail: `the node at ${location.host} does not respond`,
-      hint: 'check that it runs, or open the console of another member',
+      detail: `the ${relay.commandOptions === null ? 'node' : 'console'} at ${location.host} does not respond`,
+      hint: relay.commandOptions === null ? 'check that it runs, or open the console of another member'
+        : 'run `remex console` again, and open its new link',
       outcome: method === 'GET' ? 'not_applied' : 'unknown',
     });
   }
+  const commandOptions = response.headers.get('Remex-Command-Options');
+  if (commandOptions !== null) relay.commandOptions = decodeURIComponent(commandOptions);
   const notice = response.headers.get('Remex-Notice');
   if (notice !== null) dispatchEvent(new CustomEvent('notice', { detail: notice }));
   if (response.ok) return response;

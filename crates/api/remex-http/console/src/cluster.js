@@ -1,6 +1,6 @@
 // The live state of the cluster, from one stream of events that all pages share.
 
-import { ENDPOINT, follow, repeat } from './api.js';
+import { ENDPOINT, follow, relay, repeat } from './api.js';
 import { quote } from './format.js';
 
 /** @import {Cluster, Finding, Sample} from './wire.js' */
@@ -115,6 +115,7 @@ function compare(before, after) {
  * @returns {string}
  */
 export function forThisNode(command) {
+  if (relay.commandOptions !== null) return `${command} ${relay.commandOptions}`;
   // The benchmark accepts no prefix of a proxy.
   const needsNode = ENDPOINT !== location.origin && command.startsWith('remex bench');
   const direct = needsNode && live.cluster?.members.find((it) => it.name === live.cluster?.node)?.client_url;

@@ -1,6 +1,6 @@
 // The frame of the console: login, navigation, and the choice of the view for the URL.
 
-import { hasStatus, hasToken, reads } from './api.js';
+import { hasStatus, hasToken, reads, relay } from './api.js';
 import { display } from './bytes.js';
 import { connect, hasQuorum, health, live, subscribe } from './cluster.js';
 import { fill, h, icon, refresh, set } from './dom.js';
@@ -77,6 +77,10 @@ function switchTheme() {
  * @returns {Child}
  */
 function lostConnection() {
+  if (relay.commandOptions !== null) {
+    return notice('bad', h('p', {}, h('strong', {}, 'No node responds, or ', h('code', {}, 'remex console'), ' has ended.'),
+      ' This page may be out of date. It reconnects by itself, but a new start of the command has a new link.'));
+  }
   const others = live.cluster?.members.filter((it) => it.name !== live.cluster?.node && /^https?:\/\//.test(it.client_url)) ?? [];
   return notice('bad',
     h('p', {}, h('strong', {}, `${live.cluster?.node ?? 'The node'} does not respond.`), ' This page may be out of date, and reconnects by itself.'),

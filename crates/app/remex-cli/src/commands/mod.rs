@@ -76,6 +76,7 @@ enum Command {
     Kube(kube::Kube),
     Status(cluster::status::Status),
     Top(cluster::top::Top),
+    Console(cluster::console::Console),
     Doctor(cluster::doctor::Doctor),
     Health(cluster::health::Health),
     Cluster(cluster::membership::Cluster),
@@ -89,9 +90,9 @@ enum Command {
     Context(tool::context::Context),
     Config(tool::config::Config),
     Bench(bench::Bench),
+    Version(version::Version),
     Completions(tool::completions::Completions),
     Man(tool::man::Man),
-    Version(version::Version),
 }
 
 /// Runs the command of a command line.
@@ -127,6 +128,7 @@ pub(crate) fn run(cli: Cli) -> Result<(), Failure> {
         Command::Kube(kube) => interruptible(kube.run(globals)),
         Command::Status(status) => interruptible(status.run(globals)),
         Command::Top(top) => interruptible(top.run(globals)),
+        Command::Console(console) => interruptible(console.run(globals)),
         Command::Health(health) => interruptible(health.run(globals)),
         Command::Doctor(doctor) => interruptible(doctor.run(globals)),
         Command::Cluster(cluster) => interruptible(cluster.run(globals)),

@@ -24,6 +24,7 @@ History:
   kube               Show what has changed in Kubernetes, and undo it
 Cluster:
   status, top        Show the leader and the members, or watch the load
+  console            Serve the web console here, with your certificate and token
   doctor, health     Find problems and their fixes, or check that nodes serve
   cluster            List, add and remove members, move the leader, or recover
   settings           Show or change settings that are equal on all nodes
@@ -32,9 +33,8 @@ Cluster:
   audit, cert        Show the audit log, or manage certificates for TLS
 Other:
   context, config    Switch between clusters, or check a node's configuration
-  bench              Measure the speed of a cluster
+  bench, version     Measure the speed of a cluster, or print the version
   completions, man   Print a completion script, or write manual pages
-  version            Print the version
 Options of the data and cluster commands:
   -e, --endpoint URLS     Node URLs [env: REMEX_ENDPOINTS] [default: http://127.0.0.1:7480]
   -o, --output FORMAT     table, json, ndjson or value [env: REMEX_OUTPUT]

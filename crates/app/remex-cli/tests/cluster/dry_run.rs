@@ -13,7 +13,7 @@ use crate::cluster::{binary, expect_success, run, start, wait_for_settings};
 
 /// The commands that destroy nothing. The last two change a part of one value, and `remex revert` undoes that.
 const WITHOUT_DRY_RUN: &str = "serve as get ls tree search watch run lock elect history diff status top \
-    doctor health audit completions man version lease-grant lease-renew lease-ls cluster-members cluster-add \
+    console doctor health audit completions man version lease-grant lease-renew lease-ls cluster-members cluster-add \
     cluster-join-token cluster-compare snapshot-verify auth-status auth-login auth-whoami auth-check \
     auth-recover auth-user-add auth-user-ls auth-user-grant auth-role-add auth-role-ls auth-role-grant \
     auth-token-create auth-token-ls quota-ls cert-show context-use context-ls config-check config-show \

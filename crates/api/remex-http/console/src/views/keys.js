@@ -1,6 +1,6 @@
 // The browser for keys: the tree on one side, and a folder, a search or a key on the other.
 
-import { ENDPOINT, get, getPage } from '../api.js';
+import { ENDPOINT, get, getPage, relay } from '../api.js';
 import { display, fromText, fromWire, toText, toWire } from '../bytes.js';
 import { append, fill, h, icon } from '../dom.js';
 import { count, quote, time } from '../format.js';
@@ -158,7 +158,8 @@ function showFolder(prefix, signal) {
     get('/v1/kv', { prefix, keys: true, limit: 1 }, signal).then((/** @type {Listing} */ page) =>
       fill(total, page.count === null ? 'more than 100,000 keys' : count(page.count, 'key')), () => null);
   }
-  const example = `curl -X PUT ${quote(`${ENDPOINT}/v1/kv/app/config`)} -d '{"replicas": 3}'`;
+  const example = relay.commandOptions === null ? `curl -X PUT ${quote(`${ENDPOINT}/v1/kv/app/config`)} -d '{"replicas": 3}'`
+    : `remex put app/config '{"replicas": 3}' ${relay.commandOptions}`;
   const nothing = () => (prefix || !may('write', { prefix }) ? empty('No keys that you may read are here')
     : empty('The store is empty', 'Create the first key here, or in a terminal:', command(example)));
   return card(breadcrumbs(prefix), loading(async () => await listKeys(prefix, {}, signal) ?? nothing()),

@@ -1,6 +1,7 @@
 //! Commands that inspect, change and back up a cluster.
 
 pub(super) mod backup;
+pub(super) mod console;
 pub(super) mod doctor;
 pub(super) mod health;
 pub(super) mod import;

@@ -120,8 +120,8 @@ pub use history::{History, HistoryPage, PastChange};
 pub use http::Method;
 pub use kept_lease::KeptLease;
 pub use kube::{
-    KubeChange, KubeChanges, KubeDiffPage, KubeGet, KubeLogEntry, KubeLogPage, KubeObject,
-    KubeObjectPage, KubeObjects,
+    KubeChange, KubeChanges, KubeDiffPage, KubeFolded, KubeGet, KubeLogEntry, KubeLogPage,
+    KubeObject, KubeObjectPage, KubeObjects,
 };
 pub use lease::{GrantLease, KeyLease, Lease, LeasePage};
 pub use list::{Item, Key, List, Page, Pages};

@@ -10,6 +10,10 @@ use crate::yaml::to_yaml;
 
 /// Number of fields that a summary names.
 const SUMMARY_FIELDS: usize = 2;
+/// A summary names more fields if they are images.
+const SUMMARY_IMAGES_MAX: usize = 4;
+/// The ends of the pointers of an image, in a container and in common custom resources.
+const IMAGE_FIELDS: [&str; 4] = ["/image", "/imageName", "/image/tag", "/image/repository"];
 /// An item of a list with a longer name is identified by its index.
 const ITEM_NAME_BYTES_MAX: usize = 64;
 
@@ -18,7 +22,7 @@ const ITEM_NAME_BYTES_MAX: usize = 64;
 pub struct ObjectDifference {
     /// A name such as `Deployment`. `None` if both sides are encrypted or damaged.
     pub kind: Option<String>,
-    /// `created`, `deleted`, or the first fields, such as `spec.replicas: 2 → 3`.
+    /// `created`, `deleted`, or the images and the first fields, such as `spec.replicas: 2 → 3`.
     pub summary: String,
     /// The changed fields, with `metadata` and `status` last. Empty unless both sides are decoded.
     pub fields: Vec<FieldChange>,
@@ -184,12 +188,39 @@ fn format_path(change: &PathChange, object: &Value) -> String {
     path
 }
 
+/// Names the images first, because they are what a rollout is about.
 fn summarize(fields: &[FieldChange]) -> String {
-    let describe =
-        |it: &FieldChange| diff::summarize_path(&it.path, it.old.as_deref(), it.new.as_deref());
-    let mut parts = Vec::from_iter(fields.iter().take(SUMMARY_FIELDS).map(describe));
-    if fields.len() > SUMMARY_FIELDS {
-        parts.push(format!("and {} more", fields.len() - SUMMARY_FIELDS));
+    let mut parts = Vec::new();
+    let mut others = Vec::new();
+    for field in fields {
+        match summarize_image(field) {
+            Some(image) if parts.len() < SUMMARY_IMAGES_MAX => parts.push(image),
+            _ => others.push(field),
+        }
+    }
+    for field in others.into_iter().take(SUMMARY_FIELDS.saturating_sub(parts.len())) {
+        parts.push(diff::summarize_path(&field.path, field.old.as_deref(), field.new.as_deref()));
+    }
+    if fields.len() > parts.len() {
+        parts.push(format!("and {} more", fields.len() - parts.len()));
     }
     parts.join(", ")
+}
+
+/// Describes a changed image, or the image of an added or removed container.
+fn summarize_image(field: &FieldChange) -> Option<String> {
+    let FieldChange { path, pointer, old, new } = field;
+    if IMAGE_FIELDS.iter().any(|end| pointer.ends_with(end)) {
+        return Some(diff::summarize_path(path, old.as_deref(), new.as_deref()));
+    }
+    let (list, _index) = pointer.rsplit_once('/')?;
+    if !list.ends_with("/containers") && !list.ends_with("/initContainers") {
+        return None;
+    }
+    let [old, new] = [old, new].map(|container| {
+        let container: Value = serde_json::from_str(container.as_ref()?).ok()?;
+        container.get("image").map(Value::to_string)
+    });
+    (old != new)
+        .then(|| diff::summarize_path(&format!("{path}.image"), old.as_deref(), new.as_deref()))
 }

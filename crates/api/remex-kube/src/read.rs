@@ -1,9 +1,12 @@
 //! Reads objects as `kubectl get` shows them.
 
-use remex_model::{Consistency, Error, Item, Key, List, Revision};
+use std::sync::Arc;
+
+use remex_model::{Consistency, Error, Item, Key, KeyRange, List, Revision};
 use remex_ops::{Call, compute};
 use serde_json::value::{RawValue, to_raw_value};
 
+use crate::Selection;
 use crate::object::{Object, State, View};
 use crate::yaml::to_yaml;
 
@@ -32,17 +35,24 @@ pub struct Shown {
 }
 
 impl Shown {
-    fn new(Item { key, record }: Item, view: View) -> Self {
+    /// Returns `None` if the object does not match the selection.
+    fn select(Item { key, record }: Item, request: &Request) -> Option<Self> {
+        let view = request.view;
         let decoded = Object::decode(&record.value.bytes);
         let is_foreign = decoded.is_none();
         let object = decoded.unwrap_or_else(|| Object::describe_foreign(&record.value.bytes));
+        if let Some(id) = request.selection.registry.parse(&key)
+            && !request.selection.matches(&id, object.json())
+        {
+            return None;
+        }
         let object = object.with_version_of(&record);
         let mut json = object.show(view);
         if object.state() != State::Decoded {
             // Without metadata, nothing else tells the items of a list apart.
             json["storedAt"] = String::from_utf8_lossy(key.as_bytes()).into();
         }
-        Self {
+        Some(Self {
             key,
             mod_revision: record.mod_revision,
             kind: object.kind().map(str::to_owned),
@@ -51,42 +61,92 @@ impl Shown {
             is_masked: object.is_masked(view),
             yaml: to_yaml(&json),
             json: to_raw_value(&json).expect("a tree of JSON can be written"),
-        }
+        })
     }
 }
 
+/// Which objects to read.
+#[derive(Debug, Default)]
+pub struct Request {
+    /// The keys, in order and without overlaps.
+    pub ranges: Vec<KeyRange>,
+    /// Only objects that [match](Selection::matches) are returned.
+    pub selection: Selection,
+    /// The earlier pages have covered the keys up to this one.
+    pub after: Option<Key>,
+    /// `None` stands for the newest revision.
+    pub at: Option<Revision>,
+    /// Maximum number of keys that are read.
+    pub limit: usize,
+    /// The parts of an object that are shown.
+    pub view: View,
+    /// Consistency of the read.
+    pub consistency: Consistency,
+}
+
 /// Objects in the order of their keys.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Page {
     /// The revision that was read.
     pub revision: Revision,
-    /// Empty only on the last page.
+    /// With labels or several kinds, a page can be empty and still have a successor.
     pub objects: Vec<Shown>,
-    /// Whether more objects follow.
-    pub has_more: bool,
+    /// The last key that was read, unless this is the last page.
+    pub next: Option<Key>,
+    bytes: usize,
+}
+
+impl Page {
+    /// Decodes keys until the page is full. `has_more` says whether their range has further keys.
+    fn add(mut self, items: Vec<Item>, has_more: bool, request: &Request) -> Self {
+        let mut last = None;
+        for item in items {
+            if self.bytes >= PAGE_BYTES_MAX {
+                self.next = last.or(self.objects.last().map(|object| object.key.clone()));
+                return self;
+            }
+            last = Some(item.key.clone());
+            if let Some(object) = Shown::select(item, request) {
+                self.bytes += object.json.get().len() + object.yaml.len();
+                self.objects.push(object);
+            }
+        }
+        if has_more {
+            self.next = last;
+        }
+        self
+    }
 }
 
 /// Reads and decodes one page of keys.
 ///
 /// # Errors
 /// See [`Call::list`].
-pub async fn page(
-    call: &Call,
-    list: List,
-    view: View,
-    consistency: Consistency,
-) -> Result<Page, Error> {
-    let found = call.list(list, consistency).await?;
-    compute(move || {
-        let (mut items, mut objects, mut bytes) = (found.items.into_iter(), Vec::new(), 0);
-        while bytes < PAGE_BYTES_MAX
-            && let Some(item) = items.next()
-        {
-            let object = Shown::new(item, view);
-            bytes += object.json.get().len() + object.yaml.len();
-            objects.push(object);
+pub async fn page(call: &Call, request: Request) -> Result<Page, Error> {
+    let request = Arc::new(request);
+    let start = request.after.as_ref().and_then(|key| KeyRange::single(key).end);
+    let unread = KeyRange { start: start.unwrap_or_default(), end: None };
+    let mut ranges = Vec::from_iter(request.ranges.iter().map(|it| it.intersection(&unread)));
+    ranges.retain(|range| !range.is_empty());
+    let mut page = Page { revision: request.at.unwrap_or_default(), ..Page::default() };
+    let mut list = List { limit: request.limit, ..List::default() };
+    list.options.at = request.at;
+    let mut call = call.clone();
+    let mut consistency = request.consistency;
+    let count = ranges.len();
+    for (index, range) in ranges.into_iter().enumerate() {
+        let found = call.list(List { range, ..list.clone() }, consistency).await?;
+        // All ranges are read at the revision of the first one.
+        page.revision = *list.options.at.get_or_insert(found.revision);
+        call = call.with_follow_up(true);
+        consistency = Consistency::Stale;
+        list.limit = list.limit.saturating_sub(found.items.len());
+        let has_more = found.more || (list.limit == 0 && index + 1 < count);
+        let request = Arc::clone(&request);
+        page = compute(move || page.add(found.items, has_more, &request)).await?;
+        if page.next.is_some() {
+            break;
         }
-        Page { revision: found.revision, objects, has_more: found.more || items.next().is_some() }
-    })
-    .await
+    }
+    Ok(page)
 }

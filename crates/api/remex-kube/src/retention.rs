@@ -7,7 +7,7 @@ use bytes::Bytes;
 use remex_model::KeyRange;
 use remex_model::expendable::{ExpendableFolder, ExpendableKeys};
 
-use crate::Registry;
+use crate::{Registry, Selection};
 
 /// The keys of Kubernetes whose history a node drops first.
 pub static EXPENDABLE_KEYS: ExpendableKeys = ExpendableKeys {
@@ -53,6 +53,16 @@ impl Registry {
         parts.push((Content::Lasting, KeyRange { start, end: None }));
         let parts = parts.into_iter().map(|(content, part)| (content, part.intersection(range)));
         parts.filter(|(_, part)| !part.is_empty()).collect()
+    }
+}
+
+impl Selection {
+    /// Returns one of the selected ranges, and if possible one with the full history. Unlike [`Selection::range`], it needs no
+    /// permission for other keys.
+    pub fn lasting_range(&self) -> KeyRange {
+        let ranges = self.ranges_of_parts();
+        let lasting = ranges.iter().find(|range| !self.registry.lasting(range).is_empty());
+        lasting.or(ranges.first()).cloned().unwrap_or_else(|| self.range())
     }
 }
 

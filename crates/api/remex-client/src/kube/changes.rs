@@ -16,6 +16,14 @@ pub struct KubeChanges {
     pub to: Option<Moment>,
     /// Include heartbeats, events, `status` and `managedFields`.
     pub all: bool,
+    /// Count the changes of controllers in the row of their cause. A diff then shows the last row.
+    pub fold: bool,
+    /// The log has only deletions, and requests for them.
+    pub only_deleted: bool,
+    /// The log has only the changes of this field manager, or those of `undo`.
+    pub manager: Option<String>,
+    /// The log has only the changes after this revision. The consequences of earlier ones stay folded.
+    pub after: Option<u64>,
     /// Show the values of Secrets.
     pub show_secrets: bool,
     /// Maximum number of changes in a page. The server has a default.
@@ -29,7 +37,12 @@ pub struct KubeChanges {
 impl KubeChanges {
     /// Creates the call that returns a [`KubeLogPage`].
     pub fn log_call(&self) -> Call {
-        self.call("/v1/kube/log").query_option("since", self.from).query_option("until", self.to)
+        self.call("/v1/kube/log")
+            .query_option("since", self.from)
+            .query_option("until", self.to)
+            .query_option("deleted", self.only_deleted.then_some(""))
+            .query_option("manager", self.manager.as_deref())
+            .query_option("after", self.after)
     }
 
     /// Creates the call that returns a [`KubeDiffPage`].
@@ -42,6 +55,7 @@ impl KubeChanges {
         parameters
             .fold(Call::read(path), |call, (name, value)| call.query(name, &value))
             .query_option("all", self.all.then_some(""))
+            .query_option("fold", self.fold.then_some(""))
             .query_option("show_secrets", self.show_secrets.then_some(""))
             .query_option("consistency", self.consistency.parameter())
             .query_option("limit", self.limit)
@@ -73,11 +87,21 @@ pub struct KubeLogEntry {
     pub revision: u64,
     /// Time of the change in the format of RFC 3339. `None` if it was not recorded.
     pub time: Option<String>,
-    /// The field manager. `None` if Kubernetes has not recorded it, as for a deletion.
+    /// The field manager, or `undo`. `None` if Kubernetes has not recorded it, as for a deletion.
     pub manager: Option<String>,
     /// The change. Its difference has no hunks.
     #[serde(flatten)]
     pub change: KubeChange,
+    /// The consequences of the change, if [`KubeChanges::fold`] has hidden any.
+    pub folded: Option<KubeFolded>,
+}
+
+/// The changes of controllers that are folded into one entry of the log.
+#[derive(Clone, Debug, Deserialize)]
+#[non_exhaustive]
+pub struct KubeFolded {
+    /// Their number.
+    pub count: u64,
 }
 
 /// One page of the objects that differ between two revisions.

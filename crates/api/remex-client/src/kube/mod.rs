@@ -4,7 +4,9 @@ mod changes;
 mod get;
 mod undo;
 
-pub use self::changes::{KubeChange, KubeChanges, KubeDiffPage, KubeLogEntry, KubeLogPage};
+pub use self::changes::{
+    KubeChange, KubeChanges, KubeDiffPage, KubeFolded, KubeLogEntry, KubeLogPage,
+};
 pub use self::get::{KubeGet, KubeObject, KubeObjectPage};
 
 /// Selects objects with the names of `kubectl`. The default selects all objects.

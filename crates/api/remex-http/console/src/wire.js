@@ -32,7 +32,8 @@
 /** @typedef {{summary: string, hunks?: Hunk[], masked: boolean, truncated: boolean}} ObjectDifference */
 /** @typedef {{resource: string, namespace?: string | null, name: string}} ObjectId */
 /** @typedef {ObjectId & {key: WireKey, object: string, change: 'created' | 'changed' | 'deleted', diff: ObjectDifference}} ObjectChange */
-/** @typedef {ObjectChange & {revision: number, time: string | null, manager: string | null, user: string | null}} LogEntry */
+/** @typedef {{count: number, first: number, last: number}} Folded */
+/** @typedef {ObjectChange & {revision: number, time: string | null, manager: string | null, user: string | null, folded?: Folded}} LogEntry */
 /** @typedef {{next: string | null, end: HistoryPage['end'], notes: string[]}} KubePage */
 /** @typedef {KubePage & {items: LogEntry[]}} KubeLog */
 /** @typedef {KubePage & {from: number, to: number, items: ObjectChange[]}} KubeComparison */

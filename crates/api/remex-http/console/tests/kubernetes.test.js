@@ -62,6 +62,30 @@ test('the log filters, hides the status, and undoes one object', async (t) => {
   await sees(entries, 'status.readyReplicas: 1 → 2');
 });
 
+test('a deleted namespace is one row, which lists its consequences, and the filters select rows', async (t) => {
+  await addNamespace(cluster, 'folded');
+  const metadata = { name: 'folded', deletionTimestamp: '2026-12-24T18:00:00Z' };
+  const requested = await cluster.putBytes('/registry/namespaces/folded', JSON.stringify({ apiVersion: 'v1', kind: 'Namespace', metadata }));
+  for (const object of [OBJECTS.deployment('folded', 3), OBJECTS.secret('folded', ''), OBJECTS.namespace('folded')]) await remove(object);
+  const { page } = await openView(t, 'kubernetes?namespace=folded');
+  const entries = page.locator('main summary');
+  await sees(entries.first(), new RegExp(`deletednamespace/folded\\+3 folded.*Revision ${requested}`));
+  assert.equal(await entries.count(), 6);
+  await entries.first().click();
+  await sees(page.locator('.folded'), /3 changes by controllers.*secret\/database.*deployment\/web/);
+  await sees(page.locator('.command'), `remex kube undo ${requested}`);
+  await assertAccessible(page);
+
+  await page.getByLabel('Only deletions').check();
+  await until('the filter', async () => await entries.count() === 1);
+  await page.getByLabel('Kind or object').fill('deploy, secrets');
+  await click(page, 'Show');
+  await until('the kinds', async () => await entries.count() === 2);
+  await page.getByLabel('Namespace').fill('fodled');
+  await click(page, 'Show');
+  await sees(page.locator('main'), "did you mean 'folded'?");
+});
+
 test('a deleted namespace comes back, and the undo can be undone', async (t) => {
   const revision = await addNamespace(cluster, 'gone');
   for (const object of [OBJECTS.deployment('gone', 3), OBJECTS.secret('gone', ''), OBJECTS.namespace('gone')]) await remove(object);

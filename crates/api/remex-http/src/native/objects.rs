@@ -6,12 +6,21 @@ use serde::Serialize;
 use crate::native::query::Query;
 use crate::native::wire::HunkBody;
 
-/// Reads the parameters `kind`, `name`, `namespace` and `etcd_prefix`.
+/// The parameters that [`selector`] reads.
+pub(crate) const SELECTOR_PARAMETERS: &[&str] =
+    &["kind", "name", "namespace", "labels", "release", "etcd_prefix"];
+
 pub(crate) fn selector(query: &Query<'_>) -> Selector {
-    let [kind, name, namespace] =
-        ["kind", "name", "namespace"].map(|it| query.text(it).map(str::to_owned));
-    let registry = query.text("etcd_prefix").map(Registry::new).unwrap_or_default();
-    Selector { registry, kind, name, namespace, ..Selector::default() }
+    let text = |name| query.text(name).map(str::to_owned);
+    Selector {
+        registry: query.text("etcd_prefix").map(Registry::new).unwrap_or_default(),
+        kind: text("kind"),
+        name: text("name"),
+        namespace: text("namespace"),
+        labels: text("labels"),
+        release: text("release"),
+        except: None,
+    }
 }
 
 /// Identifies an object.

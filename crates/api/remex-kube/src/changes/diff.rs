@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use super::filter::Filter;
 use super::reader::Reader;
-use super::{ObjectChange, PAGE_BYTES_MAX, Request, SEARCH_TIME, log};
+use super::{ObjectChange, PAGE_BYTES_MAX, Request, SEARCH_TIME, log, rows};
 
 /// Number of keys in one comparison. Many of them may differ only in their status.
 const COMPARED_MAX: usize = 1000;
@@ -56,7 +56,7 @@ pub async fn diff(
     let reader = Reader::open(call, request).await?;
     let page = match (&cursor, moments) {
         (&Some(DiffCursor { from, to, .. }), _) => DiffPage { from, to, ..DiffPage::default() },
-        (None, (None, until)) => find_last_change(&reader, until).await?,
+        (None, (None, until)) => find_last_change(&reader, request, until).await?,
         (None, (Some(_), _)) => {
             let sides = Comparison::of_moments(
                 &reader.call,
@@ -76,12 +76,17 @@ pub async fn diff(
 }
 
 /// Returns an empty page with the sides of the last visible change. Without such a change, they are equal.
-async fn find_last_change(reader: &Reader, until: Option<Moment>) -> Result<DiffPage, Error> {
+async fn find_last_change(
+    reader: &Reader,
+    request: &Request,
+    until: Option<Moment>,
+) -> Result<DiffPage, Error> {
+    let request = Request { limit: 1, ..request.clone() };
     let mut cursor = log::begin(reader, (None, until)).await?;
     let last = cursor.start.revision;
     // The deadline of the call limits this loop.
     loop {
-        let page = log::read_page(reader, &cursor, 1).await?;
+        let page = rows::read_page(reader, &request, cursor).await?;
         if let Some(to) = page.entries.first().map(|entry| entry.revision) {
             return Ok(DiffPage {
                 from: Revision(to.get().saturating_sub(1)),

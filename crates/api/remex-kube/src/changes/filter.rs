@@ -1,10 +1,15 @@
 //! [`Filter`]: decides which changes a person sees, and describes them.
 
+use std::sync::Arc;
+
 use remex_model::{Key, PastChange, Record};
 use remex_ops::diff::ChangedKey;
+use serde_json::Value;
 
+use super::facts::{Facts, Sides};
+use super::fold::Clue;
 use super::{LogEntry, ObjectChange, manager};
-use crate::{Object, ObjectDifference, Selection, View};
+use crate::{Object, ObjectDifference, ObjectId, Selection, View};
 
 /// A change of only one of these annotations is hidden like a change of the status.
 const STATUS_ANNOTATIONS: [&str; 2] = [
@@ -24,24 +29,43 @@ pub(super) struct Filter {
 }
 
 impl Filter {
-    /// Returns the entry of the log for a change, unless it is hidden.
+    /// Returns the entry of the log for a change, unless it is hidden or not selected.
     pub(super) fn describe_entry(&self, past: PastChange) -> Option<LogEntry> {
+        self.describe_any(past).filter(|entry| entry.is_selected)
+    }
+
+    /// Like [`Filter::describe_entry`], but also for an object that is not selected.
+    pub(super) fn describe_any(&self, past: PastChange) -> Option<LogEntry> {
         let PastChange { revision, key, record, previous, time_ms, user, .. } = past;
         // The replaced value is no longer stored, so the change is before the end of the history.
         if previous.is_none() && record.as_ref().is_none_or(|record| record.version > 1) {
             return None;
         }
-        let (mut change, [old, new]) =
+        let (mut change, objects) =
             self.describe(&key, [&previous, &record], ObjectDifference::without_hunks)?;
-        let mut fields = change.difference.fields.iter();
-        if fields.any(|it| it.pointer == "/metadata/deletionTimestamp" && it.old.is_none()) {
+        let [old, new] = objects.each_ref().map(|side| side.as_ref().map(Object::json));
+        let sides = Sides {
+            verb: change.verb,
+            old: old.unwrap_or(&Value::Null),
+            new: new.unwrap_or(&Value::Null),
+        };
+        if change.verb == "changed" && sides.begins_deletion() {
             change.difference.summary = "deletion requested".to_owned();
         }
-        let pointers = change.difference.fields.iter().map(|field| field.pointer.as_str());
-        let manager = new.and_then(|new| {
-            manager::find(old.as_ref().map(Object::json), new.json(), pointers).map(str::to_owned)
-        });
-        Some(LogEntry { revision, time_ms, user, manager, change })
+        let fields = &change.difference.fields;
+        let pointers = fields.iter().map(|field| field.pointer.as_str());
+        let manager = new.and_then(|new| manager::find(old, new, pointers));
+        Some(LogEntry {
+            revision,
+            time_ms,
+            user,
+            manager: manager.map(str::to_owned),
+            folded: None,
+            is_selected: self.selects(&change.id, &objects),
+            facts: Arc::new(Facts::of(sides)),
+            clue: Arc::new(Clue::of(&change.id, sides, fields, manager)),
+            change,
+        })
     }
 
     /// Returns how an object differs, with the lines of its YAML, unless the difference is hidden.
@@ -49,12 +73,19 @@ impl Filter {
         &self,
         ChangedKey { key, old, new }: &ChangedKey,
     ) -> Option<ObjectChange> {
-        self.describe(key, [old, new], ObjectDifference::between).map(|(change, _)| change)
+        let (change, objects) = self.describe(key, [old, new], ObjectDifference::between)?;
+        self.selects(&change.id, &objects).then_some(change)
     }
 
     pub(super) fn shows(&self, ChangedKey { key, old, new }: &ChangedKey) -> bool {
         old.is_some() != new.is_some()
             || self.describe(key, [old, new], ObjectDifference::without_hunks).is_some()
+    }
+
+    /// One matching side is enough, so that the change that removes a label is selected too.
+    fn selects(&self, id: &ObjectId, sides: &[Option<Object>; 2]) -> bool {
+        self.selection.contains(id)
+            && sides.iter().flatten().any(|object| self.selection.matches(id, object.json()))
     }
 
     fn describe(
@@ -63,7 +94,7 @@ impl Filter {
         records: [&Option<Record>; 2],
         compare: Compare,
     ) -> Option<(ObjectChange, [Option<Object>; 2])> {
-        let id = self.selection.registry.parse(key).filter(|id| self.selection.contains(id))?;
+        let id = self.selection.registry.parse(key)?;
         let values = records.map(|record| record.as_ref().map(|record| &record.value.bytes[..]));
         if let [Some(old), Some(new)] = values
             && !self.view.status

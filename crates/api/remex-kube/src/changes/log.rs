@@ -5,6 +5,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
 use remex_model::{
@@ -14,8 +15,10 @@ use remex_model::{
 use remex_ops::{Call, history};
 use tokio::time::Instant;
 
+use super::facts::Facts;
+use super::fold::Clue;
 use super::reader::Reader;
-use super::{ObjectChange, PAGE_BYTES_MAX, Request, SEARCH_TIME, nodes};
+use super::{ObjectChange, PAGE_BYTES_MAX, Request, SEARCH_TIME, nodes, rows, undone};
 use crate::retention::Content;
 
 /// The first read of a range has at least this many changes. Each further read is larger, up to [`READ_CHANGES_MAX`].
@@ -34,19 +37,46 @@ pub struct LogEntry {
     pub time_ms: Option<u64>,
     /// The user of Remex. All changes of an API server have the same one.
     pub user: Option<String>,
-    /// The field manager, if Kubernetes has recorded it.
+    /// The field manager, if Kubernetes has recorded it, or `undo`.
     pub manager: Option<String>,
     /// The change, without the lines of its YAML.
     pub change: ObjectChange,
+    /// The consequences of the change that have no rows of their own.
+    pub folded: Option<Folded>,
+    /// `false` only for a change that was read as a possible cause.
+    pub(super) is_selected: bool,
+    pub(super) facts: Arc<Facts>,
+    pub(super) clue: Arc<Clue>,
+}
+
+impl LogEntry {
+    pub(super) fn previous_revision(&self) -> Revision {
+        Revision(self.revision.get().saturating_sub(1))
+    }
+}
+
+/// The changes that are folded into one row.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Folded {
+    /// Their number.
+    pub count: u64,
+    /// The oldest revision among them and their row. It is not yet known in a cursor.
+    pub first: Revision,
+    /// The newest revision among them and their row.
+    pub last: Revision,
+    /// Whether the row is a request for a deletion, and one of them completes it.
+    pub completes_deletion: bool,
 }
 
 /// The rest of a log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogCursor {
-    /// The oldest revision to report.
+    /// The oldest revision of the log.
     pub from: Revision,
     /// Where the next page begins.
     pub start: HistoryPosition,
+    /// What the earlier pages have folded into the rows of later ones, by the revision of the row.
+    pub open: BTreeMap<Revision, Folded>,
 }
 
 /// A page of the log.
@@ -79,7 +109,7 @@ pub async fn log(
         Some(cursor) => cursor,
         None => begin(&reader, moments).await?,
     };
-    read_page(&reader, &cursor, request.limit).await
+    rows::read_page(&reader, request, cursor).await
 }
 
 /// Returns the cursor of the first page. Without `since`, it reaches back as far as the history.
@@ -94,9 +124,11 @@ pub(super) async fn begin(
     Ok(LogCursor {
         from: read.from.unwrap_or_default(),
         start: HistoryPosition { revision, after: None },
+        open: BTreeMap::new(),
     })
 }
 
+/// Reads a page with every change of the selected objects.
 pub(super) async fn read_page(
     reader: &Reader,
     cursor: &LogCursor,
@@ -125,7 +157,9 @@ pub(super) async fn read_page(
         }
         search.end_at((Reverse(unread.revision), unread.after));
     }
-    Ok(search.finish(notes))
+    let mut page = search.finish(notes);
+    undone::correct_managers(reader, &mut page.entries).await?;
+    Ok(page)
 }
 
 /// A [`HistoryPosition`] that is ordered like the log.
@@ -148,7 +182,10 @@ pub(super) struct Search<'a> {
 impl Search<'_> {
     /// Returns the oldest revision that the page can still contain.
     pub(super) fn oldest(&self) -> Revision {
-        self.last.as_ref().map_or(self.cursor.from, |(Reverse(revision), _)| *revision)
+        match &self.last {
+            Some((Reverse(revision), _)) => *revision,
+            None => self.cursor.from.max(self.reader.first_unknown),
+        }
     }
 
     fn is_after_end(&self, place: &Place) -> bool {
@@ -244,6 +281,7 @@ impl Search<'_> {
         let next = self.last.map(|(Reverse(revision), after)| LogCursor {
             from: self.cursor.from,
             start: HistoryPosition { revision, after },
+            open: BTreeMap::new(),
         });
         let (entries, end) = (self.entries.into_values().collect(), end.filter(|_| next.is_none()));
         LogPage { revision: self.reader.newest, entries, next, end, notes }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use remex_model::auth::Verb;
 use remex_model::{
     Consistency, Error, ErrorCode, HistoryPage, HistoryPosition, Key, KeyRange, List, ReadHistory,
     Revision,
@@ -10,8 +11,8 @@ use remex_ops::{Call, compute};
 
 use super::Request;
 use super::filter::Filter;
-use crate::View;
 use crate::retention::Content;
+use crate::{ObjectId, Part, View};
 
 pub(super) struct Reader {
     /// The node has all earlier writes, so further reads can be stale. Each has the full timeout, because the search among
@@ -22,19 +23,24 @@ pub(super) struct Reader {
     pub(super) newest: Revision,
     /// The ranges to read, in the order of their keys.
     pub(super) parts: Vec<(Content, KeyRange)>,
+    /// The caller already has the changes before this revision.
+    pub(super) first_unknown: Revision,
+    /// The parts of the registry that the caller may read.
+    permitted: Vec<KeyRange>,
 }
 
 impl Reader {
-    /// Fails for an object that does not exist and has no history, because its name is probably misspelled.
+    /// Fails for a namespace or an object that does not exist and has no history, because its name is probably misspelled.
     pub(super) async fn open(call: &Call, request: &Request) -> Result<Self, Error> {
         let Request { shows_all, shows_secrets, consistency, .. } = *request;
         let follow_up = call.clone().with_follow_up(true);
         let selection = request.selector.resolve(&follow_up, consistency).await?;
-        let range = selection.range();
+        let range = selection.lasting_range();
         let probe = List { range: range.clone(), limit: 1, keys_only: true, ..List::default() };
         let newest = call.list(probe, consistency).await?.revision;
+        Box::pin(selection.check_namespace(&follow_up)).await?;
         let ranges = if selection.namespace.is_none() && selection.parts.is_empty() {
-            vec![range.clone()]
+            vec![range]
         } else {
             selection.ranges(&follow_up, &[newest]).await?
         };
@@ -42,32 +48,45 @@ impl Reader {
         if !shows_all && selection.parts.is_empty() {
             parts.retain(|(content, _)| *content != Content::Heartbeats);
         }
-        let named = selection.object();
+        let all = selection.registry.range();
+        let permitted = follow_up.permitted(Verb::Read, all, Consistency::Stale).await?;
         let view = View { secrets: shows_secrets, status: shows_all, managed_fields: shows_all };
+        let known = request.rows.after.unwrap_or_default();
         let reader = Self {
             call: follow_up.restarted(),
             filter: Arc::new(Filter { selection, view }),
             newest,
             parts,
+            first_unknown: Revision(known.get().saturating_add(1)),
+            permitted,
         };
-        if let Some(id) = named
-            && reader.read_last_change(range, newest).await?.changes.is_empty()
-        {
-            let place = id.namespace.as_ref().map(|it| format!(" in the namespace {it}"));
-            let detail = format!(
-                "{id} does not exist{}, and has no stored change",
-                place.unwrap_or_default()
-            );
-            return Err(Error::new(ErrorCode::KeyNotFound, detail)
-                .hint("check the name, the namespace and the etcd prefix of the API server"));
+        for id in reader.filter.selection.parts.iter().filter_map(Part::object) {
+            reader.check_known(&id).await?;
         }
         Ok(reader)
+    }
+
+    async fn check_known(&self, id: &ObjectId) -> Result<(), Error> {
+        let key = KeyRange::single(&self.filter.selection.registry.key(id));
+        if !self.read_last_change(key, self.newest).await?.changes.is_empty() {
+            return Ok(());
+        }
+        let place = id.namespace.as_ref().map(|it| format!(" in the namespace {it}"));
+        let detail =
+            format!("{id} does not exist{}, and has no stored change", place.unwrap_or_default());
+        Err(Error::new(ErrorCode::KeyNotFound, detail)
+            .hint("check the name, the namespace and the etcd prefix of the API server"))
+    }
+
+    /// Returns whether the caller may read keys that it has not asked for.
+    pub(super) fn may_read(&self, range: &KeyRange) -> bool {
+        self.permitted.iter().any(|part| part.intersection(range) == *range)
     }
 
     /// Returns the range on which to look up times. Unlike the whole selection, it does not end with the history of an
     /// expendable folder that is only a part of the selection.
     pub(super) fn first_key(&self) -> KeyRange {
-        KeyRange::single(&Key::new(self.filter.selection.range().start))
+        KeyRange::single(&Key::new(self.filter.selection.lasting_range().start))
     }
 
     /// Returns the note for a part whose history may end before that of the selection. `None` for other parts.
@@ -77,7 +96,7 @@ impl Reader {
             Content::Heartbeats => "earlier changes of leases and events are no longer stored",
             Content::Nodes => "earlier changes of Nodes are no longer stored",
         };
-        self.filter.selection.parts.is_empty().then_some(note)
+        (self.filter.selection.parts.len() != 1).then_some(note)
     }
 
     pub(super) async fn read_last_change(

@@ -6,6 +6,7 @@
 
 mod discovery;
 mod labels;
+mod namespace;
 mod registry;
 mod release;
 mod resource;

@@ -154,6 +154,11 @@ impl Object {
         &self.json
     }
 
+    /// Like [`Object::json`].
+    pub(crate) fn into_json(self) -> Value {
+        self.json
+    }
+
     /// Returns the string at a JSON Pointer, without a mask.
     pub fn text(&self, pointer: &str) -> Option<&str> {
         self.json.pointer(pointer)?.as_str()

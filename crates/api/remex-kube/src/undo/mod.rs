@@ -175,7 +175,13 @@ impl Undo {
         let current = Reader::new(Source::Store(call), registry, revision);
         let mut earlier = Reader::new(source, registry, goal.to);
         earlier.skips_deletions = !goal.options.keeps_deleting;
-        let mut planned = Box::pin(Planner::new(&goal, current, earlier).run()).await?;
+        let planned = Box::pin(Planner::new(&goal, current, earlier).run()).await;
+        let is_unknown = planned.as_ref().is_err_and(|error| error.code == ErrorCode::KeyNotFound);
+        // The namespace of a backup can be older than the history.
+        if is_unknown && matches!(source, Source::Store(_)) {
+            Box::pin(goal.selection.check_namespace(call)).await?;
+        }
+        let mut planned = planned?;
 
         let changes = &mut planned.changes;
         // A person reads the top of the list, so it has what can be lost, and then what explains the rest.

@@ -28,6 +28,8 @@ pub(crate) enum Format {
     Value,
     /// Objects of Kubernetes, as kubectl prints them.
     Yaml,
+    /// The kind and the name of each object of Kubernetes.
+    Name,
 }
 
 impl Format {

@@ -1,6 +1,10 @@
 //! `remex kube log` and `remex kube diff`. The objects are stored as JSON, which an API server can do too.
 
-use remex_testkit::cluster::Node;
+use std::io::{BufRead, BufReader};
+use std::process::Stdio;
+
+use remex_testkit::cluster::{Node, new_command};
+use remex_testkit::wait::TEST_TIMEOUT;
 use serde_json::{Value, json};
 
 use crate::cluster::users::User;
@@ -15,7 +19,7 @@ fn object(kind: &str, manager: &str, replicas: usize, beat: usize) -> Value {
 }
 
 /// Writes keys at one revision, and returns it. `null` deletes a key.
-fn write(node: &Node, keys: impl IntoIterator<Item = (impl AsRef<str>, Value)>) -> u64 {
+pub(super) fn write(node: &Node, keys: impl IntoIterator<Item = (impl AsRef<str>, Value)>) -> u64 {
     let operations = keys.into_iter().map(|(key, value)| match value {
         Value::Null => json!({"delete": {"key": key.as_ref()}}),
         value => json!({"put": {"key": key.as_ref(), "value": value}}),
@@ -119,6 +123,104 @@ fn log_names_requested_deletions_and_hides_renewals_of_a_leader() {
     map["metadata"]["deletionTimestamp"] = "2026-12-24T18:00:00Z".into();
     write(node, [("/registry/configmaps/shop/a", map)]);
     assert_eq!(list(node, "log"), ["configmap/a - deletion requested", "configmap/a app created"]);
+}
+
+#[test]
+fn log_and_diff_have_the_selections_of_kubectl_and_filters() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    let mut map = object("ConfigMap", "helm", 0, 0);
+    map["metadata"]["labels"] = json!({"app": "web"});
+    let mut role = object("ClusterRole", "helm", 0, 0);
+    role["metadata"]["annotations"] =
+        json!({"meta.helm.sh/release-name": "web", "meta.helm.sh/release-namespace": "shop"});
+    for change in [
+        ("/registry/namespaces/shop", object("Namespace", "kubectl", 0, 0)),
+        ("/registry/configmaps/shop/a", map),
+        ("/registry/clusterroles/web", role),
+        ("/registry/deployments/shop/web", object("Deployment", "argo", 0, 0)),
+        ("/registry/configmaps/shop/a", Value::Null),
+    ] {
+        write(node, [change]);
+    }
+    let deleted = "configmap/a - deleted";
+    let created = "configmap/a helm created";
+    assert_eq!(list(node, "-n shop log --deleted"), [deleted]);
+    assert_eq!(list(node, "-nshop log --manager helm --limit 1"), [created]);
+    assert_eq!(list(node, "-A log -l app=web"), [deleted, created]);
+    assert_eq!(list(node, "log -n shop --release web"), ["clusterrole/web helm created"]);
+    assert_eq!(list(node, "log cm,secrets -n shop"), [deleted, created]);
+    assert_eq!(list(node, "log all -n shop"), ["deployment/web argo created"]);
+    let names = "configmap/a\ndeployment.apps/web\n";
+    assert_eq!(kube(node, "log cm/a deploy/web -n shop -o name"), names);
+    assert_eq!(kube(node, "diff cm/a deploy/web 3 -n shop -o name"), names);
+    assert_eq!(kube(node, "diff -l app=web 3 -o name"), "configmap/a\n");
+    for (line, code, text) in [
+        ("log -n shpo", 3, "did you mean 'shop'?"),
+        ("diff deploy/web -n shpo 1h", 3, "did you mean 'shop'?"),
+        ("-n shpo undo --to 2 --dry-run", 3, "did you mean 'shop'?"),
+        ("get cm -n billing", 3, "the namespaces are shop"),
+        ("log cm/a cm/b -n shop", 3, "configmap/b does not exist"),
+        ("-n shop log -A", 2, "-n"),
+        ("log -l a:b", 2, "label selector"),
+    ] {
+        let output = User(node, "").run(&format!("kube {line}"), "");
+        assert!(output.code == Some(code) && output.stderr.contains(text), "{line}: {output:?}");
+    }
+}
+
+#[test]
+fn writes_of_an_undo_do_not_name_their_first_author() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    let key = "/registry/configmaps/shop/a";
+    let map = |replicas| {
+        let mut map = object("ConfigMap", "helm", replicas, 0);
+        map["metadata"]["uid"] = "1".into();
+        map["metadata"]["creationTimestamp"] = "2020-01-01T00:00:00Z".into();
+        map
+    };
+    for value in [map(1), Value::Null, map(1)] {
+        write(node, [(key, value)]);
+    }
+    for value in [map(2), Value::Null, map(2)] {
+        write(node, [(key, value), ("/registry/remex-undo", json!(1))]);
+    }
+    write(node, [(key, Value::Null), ("/registry/remex-undo", Value::Null)]);
+    let undone = ["undo created", "undo deleted", "undo spec.replicas: 1 → 2"];
+    let name = |change: &str| format!("configmap/a {change}");
+    assert_eq!(list(node, "log --manager undo"), undone.map(name));
+    assert_eq!(list(node, "log")[4..], ["- created", "- deleted", "helm created"].map(name));
+    let token = User(node, "").add_user("ada", "read");
+    User(node, "").auth("role grant ada read --prefix /registry/configmaps/");
+    User(node, "").auth("enable");
+    let log = expect_success(User(node, &token).run("kube log cm", ""));
+    assert!(log.lines().count() == 7 && !log.contains("undo"), "{log}");
+}
+
+#[test]
+fn follow_prints_earlier_and_new_changes_oldest_first() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    let put = |name: &str| {
+        write(node, [(format!("/registry/configmaps/shop/{name}"), object("ConfigMap", "m", 0, 0))])
+    };
+    for name in ["a", "b", "c"] {
+        put(name);
+    }
+    let mut command = new_command(crate::binary());
+    command.args(["kube", "log", "-f", "--limit", "2", "-o", "name", "-e"]);
+    command.arg(format!("http://{}", node.address()));
+    // The time limit ends the command if the test fails.
+    command.args(["--timeout", &format!("{}s", TEST_TIMEOUT.as_secs())]);
+    let mut child = command.stdout(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map(Result::unwrap);
+    assert_eq!(Vec::from_iter(lines.by_ref().take(2)), ["configmap/b", "configmap/c"]);
+    put("d");
+    put("e");
+    assert_eq!(Vec::from_iter(lines.take(2)), ["configmap/d", "configmap/e"]);
+    child.kill().unwrap();
+    child.wait().unwrap();
 }
 
 #[test]

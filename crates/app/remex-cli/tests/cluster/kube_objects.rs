@@ -62,6 +62,37 @@ fn get_prints_objects_and_lists_at_any_revision() {
 }
 
 #[test]
+fn get_lists_several_kinds_as_names_or_tables() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    for (kind, name) in [("ConfigMap", "a"), ("ConfigMap", "b"), ("Secret", "db")] {
+        put_data(node, kind, name, "x");
+    }
+    let web = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"labels": {"app": "web"}}});
+    etcd_put(node, b"/registry/deployments/shop/web", web.to_string().as_bytes());
+    for (line, expected) in [
+        ("get cm,secrets -o name", "configmap/a\nconfigmap/b\nsecret/db\n"),
+        ("get all,cm -l app=web -o name", "deployment.apps/web\n"),
+        ("get cm/b deployment.apps/web -o name", "configmap/b\ndeployment.apps/web\n"),
+        ("get cm -o table", "NAME  DATA  AGE\na     1     -\nb     1     -\n"),
+    ] {
+        assert_eq!(print(node, &format!("kube -n shop {line}")), expected, "{line}");
+    }
+    assert!(print(node, "kube -nshop get cm,secrets").starts_with("apiVersion: v1\nitems:\n"));
+    expect_failure(node, "kube get cm/a cm/x -n shop", 3, "configmap/x");
+
+    let mut keys = Vec::new();
+    let mut cursor = Some(String::new());
+    while let Some(parameter) = cursor {
+        let page = read(node, &format!("/v1/kube/objects?kind=cm,pods,secrets&limit=1{parameter}"));
+        keys.extend(page["items"].as_array().unwrap().iter().map(|item| item["key"].clone()));
+        cursor = page["next"].as_str().map(|next| format!("&cursor={next}"));
+    }
+    let expected = ["configmaps/shop/a", "configmaps/shop/b", "secrets/shop/db"];
+    assert_eq!(keys, expected.map(|path| format!("/registry/{path}")));
+}
+
+#[test]
 fn custom_kind_is_found_by_its_current_or_deleted_definition() {
     let cluster = start(1);
     let node = &cluster.nodes()[0];

@@ -36,6 +36,7 @@ mod import;
 mod joining;
 mod json;
 mod kill;
+mod kube_fold;
 mod kube_log;
 mod kube_objects;
 mod kube_undo;

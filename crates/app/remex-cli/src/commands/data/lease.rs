@@ -182,7 +182,7 @@ impl Ls {
                     output::write(&lines.collect::<Vec<_>>())?;
                 }
                 Format::Table => rows.extend(page),
-                Format::Json | Format::Ndjson | Format::Yaml => {}
+                Format::Json | Format::Ndjson | Format::Yaml | Format::Name => {}
             }
             cursor = next;
             if cursor.is_none() {

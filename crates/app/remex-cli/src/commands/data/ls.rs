@@ -105,7 +105,9 @@ impl Listing {
             let page: ExactPage = response.json()?;
             match format {
                 Format::Json => output::document(&response.body)?,
-                Format::Value | Format::Yaml => output::write(&plain(&page.items, self.lines))?,
+                Format::Value | Format::Yaml | Format::Name => {
+                    output::write(&plain(&page.items, self.lines))?
+                }
                 Format::Ndjson => output::write(lines(&page.items).as_bytes())?,
                 Format::Table => rows.extend(page.items.iter().map(row)),
             }

@@ -70,7 +70,9 @@ impl Tree {
                     (Format::Ndjson, None) => {
                         text += &format!("{}\n", json!({ "prefix": key.to_string() }));
                     }
-                    (Format::Value | Format::Table | Format::Yaml, _) => drawing.add(&bytes, item),
+                    (Format::Value | Format::Table | Format::Yaml | Format::Name, _) => {
+                        drawing.add(&bytes, item)
+                    }
                 }
                 if drawing.waiting.len() > WAITING_LINES_MAX {
                     output::write(drawing.take(true).as_bytes())?;

@@ -195,7 +195,7 @@ fn failure(error: remex_client::Error, has_from: bool) -> Failure {
 fn print(event: &WatchEvent, format: Format) -> Result<(), Failure> {
     let line = |change: &Change| match format {
         Format::Table => row(change),
-        Format::Json | Format::Ndjson | Format::Value | Format::Yaml => {
+        Format::Json | Format::Ndjson | Format::Value | Format::Yaml | Format::Name => {
             format!("{}\n", change.json)
         }
     };

@@ -5,14 +5,16 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use remex_client::{
-    Call, Code, HistoryEnd, KubeChange, KubeChanges, KubeObjects, List, Page, Response,
+    Call, Code, Error, HistoryEnd, KubeChange, KubeChanges, KubeObjects, List, Page, Response,
 };
 
 use super::Scope;
+use super::scope::{Content, qualify};
 use crate::commands::history::report;
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::output::{self, Format};
 
 /// Maximum number of changes in one request.
 pub(super) const PAGE_CHANGES: usize = 1000;
@@ -21,13 +23,15 @@ pub(super) const PAGE_CHANGES: usize = 1000;
 const PROGRESS_PAUSE: Duration = Duration::from_secs(3);
 
 /// Time limit for one page, if `--timeout` is not given. The search among a thousand Nodes takes seconds.
-const PAGE_TIMEOUT: Duration = Duration::from_secs(60);
+pub(super) const PAGE_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Args)]
 pub(super) struct Shown {
     #[command(flatten)]
     scope: Scope,
-    /// Also show heartbeats, events, status and managedFields
+    #[command(flatten)]
+    content: Content,
+    /// Fold nothing, and also show heartbeats, events, status and managedFields
     #[arg(long)]
     all: bool,
     /// Show the values of Secrets
@@ -39,14 +43,29 @@ impl Shown {
     pub(super) fn select(
         &self,
         words: &[String],
+        format: Format,
         globals: &Globals,
     ) -> Result<KubeChanges, Failure> {
         let mut changes = KubeChanges::default();
-        (changes.objects, changes.consistency) = (self.scope.select(words)?, globals.consistency);
-        (changes.all, changes.show_secrets) = (self.all, self.show_secrets);
+        changes.objects = self.content.restrict(self.scope.select(words)?);
+        changes.consistency = globals.consistency;
+        changes.all = self.all;
+        changes.fold = !self.all && is_for_a_person(format);
+        changes.show_secrets = self.show_secrets;
         changes.limit = Some(PAGE_CHANGES);
         Ok(changes)
     }
+}
+
+/// Returns whether the output is text on a terminal. Programs get every change.
+pub(super) fn is_for_a_person(format: Format) -> bool {
+    matches!(format, Format::Table | Format::Value) && output::is_terminal()
+}
+
+/// A request that the node refuses has the names and options of the user.
+pub(super) fn explain(error: Error) -> Failure {
+    let is_usage = error.code == Code::BAD_REQUEST;
+    if is_usage { Failure { exit: Exit::Usage, ..error.into() } } else { error.into() }
 }
 
 /// Reads the pages of a command, and prints what they say besides their changes.
@@ -68,15 +87,24 @@ impl<'a> Pages<'a> {
         })
     }
 
-    pub(super) async fn read(&mut self, call: &Call) -> Result<Response, Failure> {
+    /// `to_call` is [`KubeChanges::log_call`] or [`KubeChanges::diff_call`].
+    pub(super) async fn read(
+        &mut self,
+        changes: &mut KubeChanges,
+        to_call: fn(&KubeChanges) -> Call,
+    ) -> Result<Response, Failure> {
         if self.progressed_at.elapsed() >= PROGRESS_PAUSE {
             self.session.globals.note(&format!("still searching; changes so far: {}", self.count));
             self.progressed_at = Instant::now();
         }
-        self.session.send_within(call, PAGE_TIMEOUT).await.map_err(|error| {
-            let is_usage = error.code == Code::BAD_REQUEST;
-            if is_usage { Failure { exit: Exit::Usage, ..error.into() } } else { error.into() }
-        })
+        let mut result = self.session.send_within(&to_call(changes), PAGE_TIMEOUT).await;
+        let is_refused = result.as_ref().is_err_and(|error| error.code == Code::BAD_REQUEST);
+        // A node of release 0.4 cannot fold, and the user has not asked for it.
+        if is_refused && changes.fold && changes.cursor.is_none() {
+            changes.fold = false;
+            result = self.session.send_within(&to_call(changes), PAGE_TIMEOUT).await;
+        }
+        result.map_err(explain)
     }
 
     pub(super) fn add(&mut self, count: usize, notes: Vec<String>) {
@@ -92,6 +120,7 @@ impl<'a> Pages<'a> {
                 Some(prefix) => {
                     format!("no key starts with {prefix}; use the --etcd-prefix of the API server")
                 }
+                None if is_filtered(changes) => format!("{empty} in the selection"),
                 None if changes.all => empty.to_owned(),
                 None => format!("{empty}; --all also shows heartbeats, events and status"),
             });
@@ -108,6 +137,19 @@ impl<'a> Pages<'a> {
             self.session.send(&list.call(registry.prefix())).await.ok()?.json().ok()?;
         page.items.is_empty().then(|| registry.prefix().to_owned())
     }
+}
+
+fn is_filtered(changes: &KubeChanges) -> bool {
+    let objects = &changes.objects;
+    changes.only_deleted
+        || changes.manager.is_some()
+        || objects.labels.is_some()
+        || objects.release.is_some()
+}
+
+/// Returns the line of `-o name`.
+pub(super) fn format_name(change: &KubeChange) -> String {
+    qualify(&change.object, change.diff.kind.as_deref())
 }
 
 /// Returns a heading such as `deployment/web -n shop (changed)`.

@@ -3,7 +3,7 @@
 use clap::Args;
 use remex_client::{KubeChanges, KubeDiffPage, Moment};
 
-use super::changes::{Pages, Shown, format_heading};
+use super::changes::{Pages, Shown, format_heading, format_name};
 use crate::commands::history::diff::add_moments;
 use crate::commands::history::report::JsonPages;
 use crate::options::{self, Globals};
@@ -19,17 +19,18 @@ use crate::terminal::output::{self, Format};
 Without FROM, shows the last change of the log. Without TO, compares FROM with the current state. Each is a
 revision such as 41, an age such as 10m, or a time such as 14:05, yesterday or 2026-12-24T18:00.
 
-Exit code 3 if the object does not exist and has no history, or if FROM or TO is not in the history.
-Output formats: value (default, text), ndjson (one object per line), json.
+Exit code 3 if the object or the namespace does not exist and has no history, or if FROM or TO is not
+in the history.
+Output formats: value (default, text), ndjson (one object per line), json, name.
 
 Examples:
   remex kube diff deployment/web -n shop
   remex kube diff deployment/web -n shop 41 57
-  remex kube diff -n shop 10m
+  remex kube diff cm,secrets -n shop 10m
   remex kube diff -n shop --to 57"
 )]
 pub(super) struct Diff {
-    /// A kind or an object, and then FROM and TO
+    /// Kinds or objects, and then FROM and TO
     #[arg(value_name = "KIND[/NAME]")]
     arguments: Vec<String>,
     #[command(flatten)]
@@ -44,18 +45,24 @@ pub(super) struct Diff {
 
 impl Diff {
     pub(super) async fn run(self, globals: &Globals) -> Result<(), Failure> {
-        let offered = [Format::Value, Format::Table, Format::Ndjson, Format::Json];
-        let mut json = JsonPages::new(output::choose(globals.output, &offered)?);
-        let mut changes = self.parse(globals)?;
+        let offered = [Format::Value, Format::Table, Format::Ndjson, Format::Json, Format::Name];
+        let format = output::choose(globals.output, &offered)?;
+        let mut json = JsonPages::new(format);
+        let mut changes = self.parse(format, globals)?;
+        // Only the search for the last change reads the log.
+        changes.fold &= changes.from.is_none();
         let (mut pages, mut printer) = (Pages::open(globals)?, Printer::new(globals.color));
         loop {
-            let response = pages.read(&changes.diff_call()).await?;
+            let response = pages.read(&mut changes, KubeChanges::diff_call).await?;
             let KubeDiffPage { from, to, items, next, end, notes, .. } = response.json()?;
             pages.add(items.len(), notes);
             match &mut json {
                 Some(json) => {
                     json.print(&format!("\"from\":{from},\"to\":{to}"), &response, next.is_none())?
                 }
+                None if format == Format::Name => items.iter().try_for_each(|it| {
+                    output::write(&output::record(format_name(it).as_bytes()))
+                })?,
                 None => items
                     .iter()
                     .try_for_each(|it| printer.print_object(&format_heading(it), &it.diff))?,
@@ -72,25 +79,27 @@ impl Diff {
         }
     }
 
-    fn parse(&self, globals: &Globals) -> Result<KubeChanges, Failure> {
-        let is_moment = |word: &str| options::moment(word).is_ok();
-        let count = match &self.arguments[..] {
-            [] => 0,
-            // No kind begins with a digit, so such a word is a moment even if it is invalid.
-            [first, ..]
-                if is_moment(first) || first.starts_with(|it: char| it.is_ascii_digit()) =>
-            {
-                0
-            }
-            [kind, name, ..] if !kind.contains('/') && !is_moment(name) => 2,
-            [_, ..] => 1,
-        };
-        let (objects, words) = self.arguments.split_at(count);
-        let mut changes = self.shown.select(objects, globals)?;
+    fn parse(&self, format: Format, globals: &Globals) -> Result<KubeChanges, Failure> {
+        let (objects, words) = self.arguments.split_at(count_object_words(&self.arguments));
+        let mut changes = self.shown.select(objects, format, globals)?;
         [changes.from, changes.to] =
             add_moments([self.from, self.to], words).map_err(|message| {
                 Failure::usage(message).hint("write: remex kube diff KIND/NAME FROM TO")
             })?;
         Ok(changes)
     }
+}
+
+/// Returns how many of the first words select objects. The others are moments.
+fn count_object_words(words: &[String]) -> usize {
+    let Some(first) = words.first() else { return 0 };
+    if first.contains('/') {
+        return words.iter().take_while(|word| word.contains('/')).count();
+    }
+    let is_object_word = |(index, word): &(usize, &String)| {
+        // No kind begins with a digit, so such a word is a moment even if it is invalid. But the first name may.
+        let has_digit = *index != 1 && word.starts_with(|it: char| it.is_ascii_digit());
+        !has_digit && options::moment(word).is_err()
+    };
+    words.iter().enumerate().take_while(is_object_word).count()
 }

@@ -23,10 +23,12 @@ Objects have the same names as in kubectl.
 
 Examples:
   remex kube log -n shop --since 1h
-  remex kube diff deployment/web -n shop
+  remex kube -n shop diff deployment/web
   remex kube undo -n shop --to 10m"
 )]
 pub(crate) struct Kube {
+    #[command(flatten)]
+    _scope: Scope,
     #[command(subcommand)]
     command: KubeCommand,
 }

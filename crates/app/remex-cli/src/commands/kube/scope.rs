@@ -2,25 +2,31 @@
 
 use clap::Args;
 use remex_client::KubeObjects;
+use remex_kube::Resource;
 
 use crate::terminal::exit::Failure;
 
+// `remex kube` has these options too. They are global, so that its values reach the command after it.
 #[derive(Debug, Default, Args)]
 pub(super) struct Scope {
     /// Select this namespace; without it, a NAME is in the namespace default
-    #[arg(short, long, value_name = "NAMESPACE")]
+    #[arg(short, long, global = true, value_name = "NAMESPACE")]
     pub(super) namespace: Option<String>,
     /// Select all namespaces
-    #[arg(short = 'A', long, conflicts_with = "namespace")]
+    #[arg(short = 'A', long, global = true, conflicts_with = "namespace")]
     pub(super) all_namespaces: bool,
     /// The option of the API server with the same name [default: /registry]
-    #[arg(long, value_name = "P")]
+    #[arg(long, global = true, value_name = "P")]
     pub(super) etcd_prefix: Option<String>,
 }
 
 impl Scope {
     /// Adds the words, if there are any: `KIND[,KIND…] [NAME…]`, or several times `KIND/NAME`.
     pub(super) fn select(&self, words: &[String]) -> Result<KubeObjects, Failure> {
+        // clap misses the conflict if the verb is between the two options.
+        if self.all_namespaces && self.namespace.is_some() {
+            return Err(Failure::usage("-A cannot be used with -n").hint("remove one of them"));
+        }
         let mut objects = KubeObjects::default();
         objects.namespace = self.namespace.clone();
         objects.etcd_prefix = self.etcd_prefix.clone();
@@ -59,6 +65,21 @@ impl Content {
         objects.release.clone_from(&self.release);
         objects
     }
+}
+
+/// Adds the group to a name such as `deployment/web`, as `kubectl get -o name` does. `kind` is that of the decoded object.
+pub(super) fn qualify(object: &str, kind: Option<&str>) -> String {
+    let (word, name) = object.split_once('/').unwrap_or((object, ""));
+    let built_in = if word.contains('.') { None } else { Resource::built_in(word) };
+    let (word, group) = match &built_in {
+        Some(resource) => (word.to_owned(), resource.group()),
+        None => {
+            let (plural, group) = word.split_once('.').unwrap_or((word, ""));
+            (kind.unwrap_or(plural).to_ascii_lowercase(), group)
+        }
+    };
+    let dot = if group.is_empty() { "" } else { "." };
+    format!("{word}{dot}{group}/{name}")
 }
 
 /// A kind, or one object.

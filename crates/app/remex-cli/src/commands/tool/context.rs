@@ -240,7 +240,7 @@ fn list(globals: &Globals) -> Result<(), Failure> {
             };
             output::json(&contexts.all.iter().map(object).collect::<Value>())
         }
-        Format::Value | Format::Ndjson | Format::Yaml => {
+        Format::Value | Format::Ndjson | Format::Yaml | Format::Name => {
             contexts.all.keys().try_for_each(|name| output::write(&output::record(name.as_bytes())))
         }
         Format::Table if contexts.all.is_empty() => {

@@ -16,7 +16,7 @@ const SELECTION: &[Parameter] = &[
     Parameter(
         "kind",
         Text("deployment"),
-        "Select this kind. It has the same names as in `kubectl`.",
+        "Select this kind, with the same names as in `kubectl`. A list with commas can contain `KIND`, `KIND/NAME` and `all`.",
     ),
     Parameter("name", Opaque, "Select this object of the kind."),
     Parameter(
@@ -24,6 +24,8 @@ const SELECTION: &[Parameter] = &[
         Text("shop"),
         "Select this namespace. Without it, a name is in `default`, and other requests cover all namespaces.",
     ),
+    Parameter("labels", Text("app=web"), "Select the objects that match this label selector."),
+    Parameter("release", Text("web"), "Select the objects of this Helm release of the namespace."),
     Parameter("etcd_prefix", Text("/registry"), "The option `--etcd-prefix` of the API server."),
     SHOW_SECRETS,
     LIMIT,
@@ -38,7 +40,7 @@ pub(super) fn describe(api: &mut Api) {
     api.group("kubernetes", "The objects that a Kubernetes API server has stored.");
     api.schemas.of::<ObjectIdBody<'_>>();
     api.add("get_kube_objects", "Read Kubernetes objects as JSON and YAML")
-        .details("The request needs either `kind` or `key`.")
+        .details("The request needs either `kind` or `key`. Send a cursor together with the other parameters.")
         .query(SELECTION)
         .query(&[
             Parameter(
@@ -61,6 +63,11 @@ pub(super) fn describe(api: &mut Api) {
             Parameter("since", Opaque, "Omit the changes before this moment."),
             Parameter("until", Opaque, "Omit the changes after this moment."),
             ALL,
+            Parameter("fold", Switch, "Count the changes of controllers in the row of their cause. `all` turns this off."),
+            Parameter("deleted", Switch, "List only deletions, and requests for them."),
+            Parameter("manager", Text("helm"), "List only the changes of this field manager, or those of `undo`."),
+            Parameter("after", Opaque, "List only the changes after this revision. The consequences of earlier ones stay folded."),
+            Parameter("cause", Opaque, "List the changes that are folded into the row with this revision."),
         ])
         .json::<LogBody<'_>>(200, "A page of changes, newest first.")
         .errors(KEY_ERRORS)
@@ -74,6 +81,7 @@ pub(super) fn describe(api: &mut Api) {
             Parameter("from", Opaque, "The earlier moment."),
             Parameter("to", Opaque, "The later moment. The default is now."),
             ALL,
+            Parameter("fold", Switch, "Without `from`, show the last row of the folded log."),
         ])
         .json::<DiffBody<'_>>(200, "A page of differences.")
         .errors(KEY_ERRORS)

@@ -3,38 +3,26 @@
 use axum::Extension;
 use http::StatusCode;
 use http::request::Parts;
-use remex_kube::changes::{self, DiffCursor, LogCursor, LogEntry, ObjectChange, Request};
-use remex_model::{DecodeError, Decoder, Error, HistoryPosition, Key, Revision};
+use remex_kube::changes::{self, Folded, LogEntry, ObjectChange, Request, RowOptions};
+use remex_model::{Error, Revision};
 use remex_ops::Call;
 use serde::Serialize;
 
+use super::cursor;
 use crate::native::convert;
-use crate::native::cursor::{seal, unseal};
 use crate::native::history::request::moment;
 use crate::native::history::wire::EndBody;
-use crate::native::objects::{ObjectDifferenceBody, ObjectIdBody, selector};
+use crate::native::objects::{ObjectDifferenceBody, ObjectIdBody, SELECTOR_PARAMETERS, selector};
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
 use crate::native::routes::history::end_body;
 use crate::native::wire::{KeyBody, time_text};
 
-/// The parameters of both paths, without their moments.
-const PARAMETERS: &[&str] = &[
-    "kind",
-    "name",
-    "namespace",
-    "etcd_prefix",
-    "all",
-    "show_secrets",
-    "limit",
-    "cursor",
-    "consistency",
-    "pretty",
-];
-
-/// The first byte of a cursor, which distinguishes it from the cursors of other paths.
-const LOG: u8 = b'L';
-const DIFF: u8 = b'D';
+/// The parameters of both paths, besides those of the selector.
+const PARAMETERS: &[&str] =
+    &["all", "fold", "show_secrets", "limit", "cursor", "consistency", "pretty"];
+const LOG_PARAMETERS: &[&str] = &["since", "until", "deleted", "manager", "after", "cause"];
+const DIFF_PARAMETERS: &[&str] = &["from", "to"];
 
 /// A page of the changes of Kubernetes objects, newest first.
 #[derive(Debug, Serialize)]
@@ -57,12 +45,32 @@ pub(crate) struct LogBody<'a> {
 struct EntryBody<'a> {
     revision: u64,
     time: Option<String>,
-    /// The field manager. Null if Kubernetes has not recorded it, as for a deletion.
+    /// The field manager, or `undo`. Null if Kubernetes has not recorded it, as for a deletion.
     manager: Option<&'a str>,
     /// The user of Remex.
     user: Option<&'a str>,
     #[serde(flatten)]
     change: ChangeBody<'a>,
+    /// Only with `fold`, and only if the change has consequences.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    folded: Option<FoldedBody>,
+}
+
+/// The changes of controllers that are folded into a row.
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = KubeFolded))]
+struct FoldedBody {
+    count: u64,
+    /// The oldest revision among them and their row.
+    first: u64,
+    /// The newest revision among them and their row.
+    last: u64,
+}
+
+impl From<Folded> for FoldedBody {
+    fn from(folded: Folded) -> Self {
+        Self { count: folded.count, first: folded.first.get(), last: folded.last.get() }
+    }
 }
 
 /// A page of the objects that differ between two revisions.
@@ -102,6 +110,7 @@ impl<'a> From<&'a LogEntry> for EntryBody<'a> {
             manager: entry.manager.as_deref(),
             user: entry.user.as_deref(),
             change: (&entry.change).into(),
+            folded: entry.folded.map(FoldedBody::from),
         }
     }
 }
@@ -119,32 +128,27 @@ impl<'a> From<&'a ObjectChange> for ChangeBody<'a> {
 }
 
 pub(crate) async fn log(Extension(call): Extension<Call>, parts: Parts) -> HandlerResult {
-    let query = Query::parse(parts.uri.query(), &[PARAMETERS, &["since", "until"]].concat())?;
+    let known = [SELECTOR_PARAMETERS, PARAMETERS, LOG_PARAMETERS].concat();
+    let query = Query::parse(parts.uri.query(), &known)?;
     let moments = (moment(&query, "since")?, moment(&query, "until")?);
-    let cursor = parse_cursor(&query, LOG, |from, revision, after| LogCursor {
-        from,
-        start: HistoryPosition { revision, after },
-    })?;
+    let cursor = query.text("cursor").map(cursor::parse_log).transpose()?;
     let (request, is_pretty) = (parse_request(&call, &query)?, query.flag("pretty")?);
     let page = Box::pin(changes::log(&call, &request, moments, cursor)).await?;
     let body = LogBody {
         revision: page.revision.get(),
         end: end_body(&call, page.end.as_ref()).await,
         items: page.entries.iter().map(EntryBody::from).collect(),
-        next: page.next.map(|it| format_cursor(LOG, it.from, it.start.revision, it.start.after)),
+        next: page.next.map(cursor::format_log),
         notes: page.notes.into_iter().collect(),
     };
     Ok(response::json(StatusCode::OK, &body, is_pretty))
 }
 
 pub(crate) async fn diff(Extension(call): Extension<Call>, parts: Parts) -> HandlerResult {
-    let query = Query::parse(parts.uri.query(), &[PARAMETERS, &["from", "to"]].concat())?;
+    let known = [SELECTOR_PARAMETERS, PARAMETERS, DIFF_PARAMETERS].concat();
+    let query = Query::parse(parts.uri.query(), &known)?;
     let moments = (moment(&query, "from")?, moment(&query, "to")?);
-    let cursor = parse_cursor(&query, DIFF, |from, to, after| DiffCursor {
-        from,
-        to,
-        after: after.unwrap_or(Key::new("")),
-    })?;
+    let cursor = query.text("cursor").map(cursor::parse_diff).transpose()?;
     let (request, is_pretty) = (parse_request(&call, &query)?, query.flag("pretty")?);
     let page = Box::pin(changes::diff(&call, &request, moments, cursor)).await?;
     let body = DiffBody {
@@ -152,41 +156,27 @@ pub(crate) async fn diff(Extension(call): Extension<Call>, parts: Parts) -> Hand
         to: page.to.get(),
         end: end_body(&call, page.end.as_ref()).await,
         items: page.changes.iter().map(ChangeBody::from).collect(),
-        next: page.next.map(|it| format_cursor(DIFF, it.from, it.to, Some(it.after))),
+        next: page.next.map(cursor::format_diff),
         notes: page.notes.into_iter().collect(),
     };
     Ok(response::json(StatusCode::OK, &body, is_pretty))
 }
 
 fn parse_request(call: &Call, query: &Query<'_>) -> Result<Request, Error> {
+    let cause = query.revision("cause")?;
+    let rows = RowOptions {
+        folds: query.flag("fold")? || cause.is_some(),
+        only_deleted: query.flag("deleted")?,
+        manager: query.text("manager").map(str::to_owned),
+        after: query.number("after")?.map(Revision),
+        cause,
+    };
     Ok(Request {
         selector: selector(query),
         shows_all: query.flag("all")?,
         shows_secrets: query.flag("show_secrets")?,
         limit: convert::page_limit(query, &call.service().limits())?,
         consistency: convert::consistency(query)?,
+        rows,
     })
-}
-
-fn format_cursor(tag: u8, from: Revision, to: Revision, after: Option<Key>) -> String {
-    seal(|encoder| {
-        encoder.u8(tag);
-        encoder.u64(from.get());
-        encoder.u64(to.get());
-        encoder.option(after, |encoder, key| encoder.bytes(key.as_bytes()));
-    })
-}
-
-/// `create` gets the arguments of [`format_cursor`].
-fn parse_cursor<T>(
-    query: &Query<'_>,
-    tag: u8,
-    create: impl FnOnce(Revision, Revision, Option<Key>) -> T,
-) -> Result<Option<T>, Error> {
-    let decode = |decoder: &mut Decoder| -> Result<T, DecodeError> {
-        decoder.version("cursor", &[tag])?;
-        let (from, to) = (Revision(decoder.u64("from")?), Revision(decoder.u64("to")?));
-        Ok(create(from, to, decoder.option("after", Decoder::bytes)?.map(Key::new)))
-    };
-    query.text("cursor").map(|text| unseal(text, decode)).transpose()
 }

@@ -4,8 +4,8 @@ use axum::Extension;
 use http::StatusCode;
 use http::request::Parts;
 use remex_kube::read::{self, Shown};
-use remex_kube::{ObjectId, Selector, View};
-use remex_model::{Consistency, Error, ErrorCode, KeyRange, List};
+use remex_kube::{Part, Selection, Selector, View};
+use remex_model::{Consistency, Error, ErrorCode, KeyRange, List, Revision};
 use remex_ops::{Call, history};
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -17,11 +17,8 @@ use crate::native::response::{self, HandlerResult};
 use crate::native::wire::KeyBody;
 use crate::native::{convert, objects};
 
-const PARAMETERS: [&str; 13] = [
-    "kind",
-    "name",
-    "namespace",
-    "etcd_prefix",
+/// The parameters besides those of the selector.
+const PARAMETERS: &[&str] = &[
     "key",
     "at",
     "show_secrets",
@@ -72,81 +69,88 @@ impl<'a> From<&'a Shown> for DecodedObjectBody<'a> {
     }
 }
 
-/// What a request asks for.
-enum Subject {
-    Key,
-    Object(ObjectId),
-    Resource,
-}
-
 pub(crate) async fn get(Extension(call): Extension<Call>, parts: Parts) -> HandlerResult {
-    let query = Query::parse_binary(parts.uri.query(), &PARAMETERS, &["key"])?;
-    let (consistency, is_pretty) = (convert::consistency(&query)?, query.flag("pretty")?);
-    let mut view = View::of_kubectl(query.flag("show_secrets")?);
-    view.managed_fields = query.flag("managed_fields")?;
-    view.status = !query.flag("without_status")?;
-    let mut list =
-        List { limit: convert::page_limit(&query, &call.service().limits())?, ..List::default() };
-    let mut subject = Subject::Resource;
-    if let Some(cursor) = query.text("cursor") {
-        let Cursor { revision, range, after, .. } = Cursor::from_text(cursor)?;
-        (list.range, list.after, list.options.at) = (range, Some(after), Some(revision));
-    } else {
-        (subject, list.range) = select(&call, &query, consistency).await?;
-        if let Some(moment) = request::moment(&query, "at")? {
-            list.options.at =
-                Some(history::resolve(&call, &list.range, moment, consistency).await?);
-        }
-    }
-    let mut page = read::page(&call, list.clone(), view, consistency).await?;
+    let known = [objects::SELECTOR_PARAMETERS, PARAMETERS].concat();
+    let query = Query::parse_binary(parts.uri.query(), &known, &["key"])?;
+    let is_pretty = query.flag("pretty")?;
+    let (request, range) = Box::pin(parse_request(&call, &query)).await?;
+    let selection = request.selection.clone();
+    let is_first = request.after.is_none();
+    let mut page = Box::pin(read::page(&call, request)).await?;
     let revision = page.revision;
-    let absent = |what: &str| {
-        Error::new(ErrorCode::KeyNotFound, format!("{what} does not exist at revision {revision}"))
-    };
-    match subject {
-        Subject::Key if page.objects.is_empty() => {
-            return Err(absent("the key").hint("GET /v1/history/{key} lists its revisions").into());
-        }
-        Subject::Object(id) if page.objects.is_empty() => {
-            let place = id.namespace.as_ref().map(|it| format!(" in the namespace {it}"));
-            let error = absent(&format!("{id}{}", place.unwrap_or_default()));
-            return Err(error.hint("GET /v1/kube/log shows whether it was deleted").into());
+    if is_first && selection.parts.is_empty() {
+        if page.objects.is_empty() {
+            let error = absent("the key", revision);
+            return Err(error.hint("GET /v1/history/{key} lists its revisions").into());
         }
         // Any key can be asked for, so another format is no damage.
-        Subject::Key => page.objects.retain(|object| !object.is_foreign),
-        Subject::Object(_) | Subject::Resource => {}
+        page.objects.retain(|object| !object.is_foreign);
+    } else if is_first {
+        Box::pin(check_names(&call, &selection, &page)).await?;
     }
-    let next = page.objects.last().filter(|_| page.has_more).map(|last| {
-        Cursor {
-            revision,
-            count: None,
-            range: list.range,
-            order: list.order,
-            after: last.key.clone(),
-        }
-        .to_text()
-    });
+    let order = List::default().order;
+    let cursor = page.next.map(|after| Cursor { revision, count: None, range, order, after });
     let items = page.objects.iter().map(DecodedObjectBody::from).collect();
-    let body = ObjectPageBody { revision: revision.get(), items, next };
+    let body =
+        ObjectPageBody { revision: revision.get(), items, next: cursor.map(|it| it.to_text()) };
     Ok(response::json(StatusCode::OK, &body, is_pretty))
 }
 
-async fn select(
-    call: &Call,
-    query: &Query<'_>,
-    consistency: Consistency,
-) -> Result<(Subject, KeyRange), Error> {
+/// Also returns the range for the next cursor.
+async fn parse_request(call: &Call, query: &Query<'_>) -> Result<(read::Request, KeyRange), Error> {
+    let consistency = convert::consistency(query)?;
+    let mut view = View::of_kubectl(query.flag("show_secrets")?);
+    view.managed_fields = query.flag("managed_fields")?;
+    view.status = !query.flag("without_status")?;
+    let limit = convert::page_limit(query, &call.service().limits())?;
+    let mut read = read::Request { limit, view, consistency, ..read::Request::default() };
     let selector = objects::selector(query);
-    match request::range(query, None)? {
-        Some(range) if selector == Selector::default() => Ok((Subject::Key, range)),
-        None if selector.kind.is_some() => {
-            let selection = selector.resolve(call, consistency).await?;
-            Ok((selection.object().map_or(Subject::Resource, Subject::Object), selection.range()))
+    let cursor = query.text("cursor").map(Cursor::from_text).transpose()?;
+    let range = match (&cursor, request::range(query, None)?) {
+        (_, None) if selector.kind.is_some() => {
+            read.selection = selector.resolve(call, consistency).await?;
+            read.selection.range()
         }
-        _ => Err(Error::new(
-            ErrorCode::BadRequest,
-            "the request must select either by `kind` or by `key`",
-        )
-        .hint("send GET /v1/kube/objects?kind=deployment&namespace=shop&name=web")),
+        // For one kind without labels, the cursor is enough.
+        (Some(cursor), _) => cursor.range.clone(),
+        (None, Some(key)) if selector == Selector::default() => key,
+        (None, _) => {
+            let detail = "the request must select either by `kind` or by `key`";
+            return Err(Error::new(ErrorCode::BadRequest, detail)
+                .hint("send GET /v1/kube/objects?kind=deployment&namespace=shop&name=web"));
+        }
+    };
+    let has_kinds = !read.selection.parts.is_empty();
+    read.ranges = if has_kinds { read.selection.ranges_of_parts() } else { vec![range.clone()] };
+    if let Some(cursor) = cursor {
+        read.at = Some(cursor.revision);
+        read.after = Some(cursor.after);
+    } else if let Some(moment) = request::moment(query, "at")? {
+        let lasting = if has_kinds { read.selection.lasting_range() } else { range.clone() };
+        read.at = Some(history::resolve(call, &lasting, moment, consistency).await?);
     }
+    Ok((read, range))
+}
+
+/// Fails if the namespace has never existed, or if a named object does not exist at the revision of the page.
+async fn check_names(call: &Call, selection: &Selection, page: &read::Page) -> Result<(), Error> {
+    if page.objects.is_empty() {
+        selection.check_namespace(call).await?;
+    }
+    let call = call.clone().with_follow_up(true);
+    for id in selection.parts.iter().filter_map(Part::object) {
+        let range = KeyRange::single(&selection.registry.key(&id));
+        let mut list = List { range, limit: 1, keys_only: true, ..List::default() };
+        list.options.at = Some(page.revision);
+        if call.list(list, Consistency::Stale).await?.items.is_empty() {
+            let place = id.namespace.as_ref().map(|it| format!(" in the namespace {it}"));
+            let error = absent(&format!("{id}{}", place.unwrap_or_default()), page.revision);
+            return Err(error.hint("GET /v1/kube/log shows whether it was deleted"));
+        }
+    }
+    Ok(())
+}
+
+fn absent(what: &str, revision: Revision) -> Error {
+    Error::new(ErrorCode::KeyNotFound, format!("{what} does not exist at revision {revision}"))
 }

@@ -99,7 +99,7 @@ impl Compare {
             Format::Value => {
                 newest.iter().try_for_each(|newest| output::line(&newest.directory))?;
             }
-            Format::Table | Format::Ndjson | Format::Yaml => {
+            Format::Table | Format::Ndjson | Format::Yaml | Format::Name => {
                 output::write(report.table().as_bytes())?
             }
         }

@@ -113,7 +113,7 @@ impl Save {
             Format::Json => output::json(&serde_json::json!({
                 "file": file, "bytes": saved.bytes, "revision": revision, "sha256": sha256,
             })),
-            Format::Value | Format::Table | Format::Ndjson | Format::Yaml => {
+            Format::Value | Format::Table | Format::Ndjson | Format::Yaml | Format::Name => {
                 output::line(&format!("{sha256}  {file}"))
             }
         }

@@ -91,7 +91,9 @@ impl Txn {
         match format {
             Format::Json => output::document(&response.body)?,
             Format::Ndjson => output::write(ls::lines(&items).as_bytes())?,
-            Format::Value | Format::Table | Format::Yaml => output::write(&values(&items))?,
+            Format::Value | Format::Table | Format::Yaml | Format::Name => {
+                output::write(&values(&items))?
+            }
         }
         if !is_complete && result.repeated {
             let (exit, section) = match result.succeeded {

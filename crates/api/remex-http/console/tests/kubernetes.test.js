@@ -84,6 +84,15 @@ test('a deleted namespace is one row, which lists its consequences, and the filt
   await page.getByLabel('Namespace').fill('fodled');
   await click(page, 'Show');
   await sees(page.locator('main'), "did you mean 'folded'?");
+
+  await visit(page, 'kubernetes?namespace=folded');
+  await entries.first().click();
+  await click(page, 'Undo this change');
+  await click(page.getByRole('dialog'), 'Undo 3 objects');
+  await sees(entries.first(), /created.*undo/);
+  assert.equal(await readReplicas('folded'), 3);
+  await click(page.getByRole('dialog'), 'Undo this undo');
+  await sees(page.getByRole('dialog').last(), 'To delete');
 });
 
 test('a deleted namespace comes back, and the undo can be undone', async (t) => {

@@ -10,7 +10,7 @@ import { go, link } from '../route.js';
 import { card, command, empty, heading, loading, nameLink, pager, prose, sentence, withSecrets } from '../ui.js';
 import { oldObject } from '../unchanged.js';
 import { comparisonForm, expandable, moment, showEnd, showOrigin, typed } from './timeline.js';
-import { summarizeObject, undoEntryButton, undoToTimeButton } from './undo.js';
+import { summarizeObject, undoChangeButton, undoEntryButton, undoToTimeButton } from './undo.js';
 
 /** @import {Query} from '../bytes.js' */
 /** @import {Child} from '../dom.js' */
@@ -204,7 +204,8 @@ function offerUndo(selection, entry, ownLink) {
       ownLink,
       undoEntryButton({ etcd_prefix: selection.etcd_prefix, namespace }, revision),
       selection.kind && !selection.name && undoEntryButton({ ...selection, kind: object.kind }, revision),
-      undoEntryButton(object, revision)),
+      undoEntryButton(object, revision),
+      undoChangeButton(object, revision)),
   ];
 }
 

@@ -33,8 +33,20 @@ function mayUndo({ kind, namespace, etcd_prefix: prefix = '/registry' }) {
  * @returns {string}
  */
 function describe({ kind, name, namespace }) {
+  if (!kind && !namespace) return 'these objects';
   const objects = name ? `${kind}/${name}` : `all ${kind}`;
   return clip(display(kind ? objects + (namespace ? ` in ${namespace}` : '') : `namespace ${namespace}`), 100);
+}
+
+/**
+ * Returns a button that does what `remex kube undo REVISION` does.
+ * @param {Selection} object the object of the entry
+ * @param {number} revision
+ * @returns {HTMLElement | false}
+ */
+export function undoChangeButton(object, revision) {
+  return mayUndo(object) && button('Undo this change',
+    () => previewUndo({ etcd_prefix: object.etcd_prefix }, { entry: revision }).catch(showRefusal), { class: 'small' });
 }
 
 /**
@@ -110,15 +122,18 @@ async function listObjects({ objects, count: total, counts, revision }) {
 /**
  * Shows what an undo would change, and applies exactly that.
  * @param {Selection} selection
- * @param {{to: number | string | null}} target further fields of the request
+ * @param {{to: number | string | null} | {entry: number}} target further fields of the request
  * @param {string} [state] the name of the target
  * @returns {Promise<void>}
  */
 async function previewUndo(selection, target, state) {
   const names = Object.fromEntries(Object.entries(selection).map(([name, value]) => [name, value && toText(value)]));
-  const request = { ...names, all_namespaces: !selection.namespace && !selection.name, ...target };
+  // The reversal of an entry brings its own selection.
+  const fields = /** @type {Record<string, unknown>} */ ({ ...names, ...target });
+  const request = { ...fields, all_namespaces: !fields.namespace && !fields.name };
+  const isEntry = 'entry' in target;
   const plan = /** @type {Undone} */ (await call('POST', '/v1/kube/undo', { json: { ...request, dry_run: true } }));
-  const title = `Undo ${describe(selection)} to ${state ?? `revision ${plan.to}`}`;
+  const title = isEntry ? `Undo revision ${target.entry}` : `Undo ${describe(selection)} to ${state ?? `revision ${plan.to}`}`;
   const warnings = plan.warnings.length > 0 && notice('warn', plan.warnings.map((it) => h('p', {}, prose(sentence(it)))));
   if (plan.count === 0) return void inform(title, h('p', {}, 'Nothing would change.'), warnings);
   const progress = h('div');
@@ -128,7 +143,7 @@ async function previewUndo(selection, target, state) {
     tone: 'danger',
     async action() {
       fill(progress, h('p', { class: 'muted', role: 'status' }, `Writing ${count(plan.count, 'object')}…`));
-      const json = { ...request, to: plan.to, if_revision: plan.revision };
+      const json = { ...request, to: isEntry ? undefined : plan.to, if_revision: plan.revision };
       showResult(selection, await call('POST', '/v1/kube/undo', { json }).finally(() => fill(progress)));
       redraw();
     },

@@ -163,8 +163,8 @@ function showEntry(filter, entry, showActions, signal) {
   append(summary, folded && h('small', { class: 'muted' }, `+${count(folded.count)} folded`));
   return expandable([summary, showOrigin(entry, entry.manager)], async () => [
     await listDifferences(object, moments, signal),
-    folded && await listFolded(filter, revision, folded, signal),
     ...showActions(h('a', { href: link('kubernetes', { ...object, ...moments }) }, 'Link to this change')),
+    folded && await listFolded(filter, revision, folded, signal),
   ]);
 }
 

@@ -186,6 +186,8 @@ fn of_update(
         }
         // The API server adds default labels when the controller first writes the status.
         Some("Job") if only(fields, &["/metadata/labels"]) => own_step(),
+        // The number of the first rollout, which can be the first annotation.
+        Some("Deployment") if only(fields, &["/metadata/annotations"]) => own_step(),
         _ if only(fields, &["/metadata/finalizers"]) => own_step(),
         _ => controller.map(Clue::Owned),
     }

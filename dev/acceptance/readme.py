@@ -1,12 +1,14 @@
 """Runs the commands of README.md, and compares their output with the page. Needs root, curl and etcdctl.
 
-The commands are the lines of `sh` blocks. A `text` block is the output of the `sh` block before it. Any other
-block fails the check. A node of `remex as` must listen on the addresses in its row of the table. Commands in
-sentences are only checked with `--help`. All nodes run in a private network.
+The commands are the lines of `sh` blocks. A `text` block is what the `sh` block before it prints on a terminal,
+apart from times of day. A line `…` in it stands for any lines. Any other block fails the check. A block that
+sets the PATH runs without the installed program. A node of `remex as` must listen on the addresses in its row of
+the table. Commands in sentences are only checked with `--help`. All nodes run in a private network.
 """
 
 import argparse
 import os
+import pty
 import re
 import shlex
 import shutil
@@ -15,17 +17,20 @@ import subprocess
 import sys
 import tempfile
 import time
-from contextlib import ExitStack
+import tty
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from dev.acceptance.processes import Failure, Process, expect, run, wait_for
+from dev.acceptance.processes import WAIT_SECONDS_MAX, Failure, Process, expect, run, wait_for
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 CARGO_DEV = "cargo dev"
 CARGO_INSTALL = 'cargo install --locked --git "file://$PWD" remex-cli'
 # Other steps of .ci/run have these commands.
 ELSEWHERE = ["cargo xtask dist", "cargo test --workspace"]
+SET_PATH = 'export PATH="$PWD/target/debug:$PATH"'
+TIME = re.compile(r"(\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d")
 SERVER = re.compile(rf"^{CARGO_DEV}|\bremex (dev|serve|as)\b")
 
 
@@ -89,7 +94,7 @@ def start_server(command: str, log: Path, servers: ExitStack) -> set[str]:
         return subprocess.run(probe, capture_output=True).returncode == 0
 
     def has_started() -> bool:
-        if command.endswith(" dev"):
+        if command.split()[1] == "dev":
             return "Ctrl-C stops the cluster" in log.read_text()
         return any(is_ready(address) for address in listeners() - before)
 
@@ -103,11 +108,50 @@ def start_server(command: str, log: Path, servers: ExitStack) -> set[str]:
     return listeners() - before
 
 
+def run_in_terminal(script: str, path: str) -> list[str]:
+    """Returns the lines that a script prints if its standard output is a terminal. The script must succeed."""
+    reader, terminal = pty.openpty()
+    tty.setraw(terminal)
+    with tempfile.TemporaryFile("w+") as errors:
+        process = subprocess.Popen(
+            ["timeout", str(WAIT_SECONDS_MAX), "bash", "-o", "pipefail", "-c", script],
+            stdin=subprocess.DEVNULL,
+            stdout=terminal,
+            stderr=errors,
+            env={**os.environ, "PATH": path, "NO_COLOR": "1", "COLUMNS": "160"},
+        )
+        os.close(terminal)
+        printed = b""
+        # A terminal reports its end with an error.
+        with suppress(OSError):
+            while part := os.read(reader, 65536):
+                printed += part
+        os.close(reader)
+        if process.wait() != 0:
+            errors.seek(0)
+            raise Failure(f"{script} failed: {errors.read()[-1000:]}")
+    return printed.decode().splitlines()
+
+
+def compare(printed: list[str], shown: str) -> None:
+    def normalize(line: str) -> str:
+        return TIME.sub("TIME", line.rstrip()) + "\n"
+
+    parts = ["(.*\n)*" if line == "…" else re.escape(normalize(line)) for line in shown.splitlines()]
+    if not re.fullmatch("".join(parts), "".join(map(normalize, printed))):
+        raise Failure("\n".join(["the page shows:", shown, "but the commands have printed:", *printed]))
+
+
 def run_steps(steps: list[Step], listed: dict[str, set[str]], directory: Path, builds: bool) -> None:
     with ExitStack() as servers:
         for step in steps:
             printed = []
+            path = os.environ["PATH"]
             for command in step.commands:
+                if command == SET_PATH:
+                    print(command)
+                    path = f"{Path.cwd()}/target/debug:{path.removeprefix(f'{directory}/bin:')}"
+                    continue
                 if command in ELSEWHERE:
                     print(f"NOT RUN, because CI has a step of its own for it: {command}")
                     continue
@@ -125,18 +169,18 @@ def run_steps(steps: list[Step], listed: dict[str, set[str]], directory: Path, b
                     if system := re.search(r"remex as (\S+)", command):
                         expect(addresses, listed.get(system[1]))
                 else:
-                    printed += run("bash", "-o", "pipefail", "-c", command).splitlines()
+                    printed += run_in_terminal(command, path)
             if step.output is not None:
-                expect("\n".join(printed), step.output)
+                compare(printed, step.output)
 
 
 def prepare(steps: list[Step], directory: Path, program: Path | None) -> None:
     """Creates `bin/remex` and the working directory `clone`. Builds run here, as they need the network."""
     clone = directory / "clone"
     if program:
-        clone.mkdir()
-        (directory / "bin").mkdir()
-        (directory / "bin/remex").symlink_to(program.resolve(strict=True))
+        for folder in [directory / "bin", clone / "target/debug"]:
+            folder.mkdir(parents=True)
+            (folder / "remex").symlink_to(program.resolve(strict=True))
         return
     run("git", "clone", "--quiet", REPOSITORY, clone)
     commands = [command for step in steps for command in step.commands if command.startswith(CARGO_INSTALL)]

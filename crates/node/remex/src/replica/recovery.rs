@@ -326,7 +326,8 @@ pub(crate) fn open_error(detail: &str) -> OpenError {
 /// Returns the error for damaged data that no other member can replace.
 pub(crate) fn recovery_error(detail: &str) -> OpenError {
     OpenError::Recovery(format!(
-        "cannot recover {detail}. Nothing was changed. Restore the data directory from a backup \
-         (remex snapshot restore), or replace the node"
+        "this node cannot repair its damaged data, because it knows no other member: {detail}. \
+         Nothing was changed. Restore the data directory from a backup (remex snapshot restore), or \
+         replace the node"
     ))
 }

@@ -245,6 +245,16 @@ fn other_clusters(nodes: &Nodes, local: NodeId) -> Vec<ClusterId> {
     clusters.into_iter().collect()
 }
 
+/// Counts and names the running nodes. `expect` is only a minimum, so more nodes can run.
+fn describe_running(names: &[&str], expect: usize) -> String {
+    let count = names.len();
+    let names = names.join(", ");
+    if count > expect {
+        return format!("{count} nodes run ({names}), and the cluster needs {expect} of them");
+    }
+    format!("{count} of {expect} expected nodes run ({names})")
+}
+
 /// Describes which nodes are connected, which ones are missing, and what the operator can do.
 fn describe_connected_nodes(round: &DiscoveryRound, expect: usize, others: &[ClusterId]) -> String {
     if others.len() > 1 {
@@ -256,8 +266,7 @@ fn describe_connected_nodes(round: &DiscoveryRound, expect: usize, others: &[Clu
         );
     }
     let names: Vec<&str> = round.nodes.values().map(|(member, _)| member.name.as_str()).collect();
-    let count = names.len().min(expect);
-    let mut text = format!("{count} of {expect} expected nodes run ({})", names.join(", "));
+    let mut text = describe_running(&names, expect);
     for (reason, addresses) in &round.wrong_addresses {
         text.push_str(&format!(
             "; wrong addresses in the --join list: {}: {reason}",
@@ -277,4 +286,18 @@ fn describe_connected_nodes(round: &DiscoveryRound, expect: usize, others: &[Clu
         text.push_str(&format!("; start the nodes at {silent} with the same --join list"));
     }
     text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn count_of_running_nodes_matches_their_names() {
+        assert_eq!(describe_running(&["a"], 2), "1 of 2 expected nodes run (a)");
+        assert_eq!(
+            describe_running(&["a", "b", "c"], 2),
+            "3 nodes run (a, b, c), and the cluster needs 2 of them"
+        );
+    }
 }

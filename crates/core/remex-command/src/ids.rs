@@ -42,7 +42,7 @@ number! {
     NodeId, hexadecimal
 }
 number! {
-    /// Id of a cluster: a random number, drawn when the cluster is created.
+    /// Id of a cluster: a mostly random number, drawn when the cluster is created.
     ClusterId, hexadecimal
 }
 number! {

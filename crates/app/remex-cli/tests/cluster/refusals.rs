@@ -5,12 +5,12 @@ use std::net::TcpStream;
 
 use remex_client::Finding;
 use remex_model::{ClusterVersion, SupportedVersions};
-use remex_testkit::cluster::Node;
+use remex_testkit::cluster::{Cluster, Node};
 use remex_testkit::wait;
 
 use crate::cluster::doctor::{Doctor, run_fix};
 use crate::cluster::users::User;
-use crate::cluster::{expect_success, prepare, put, run_on, start, wait_for_settings};
+use crate::cluster::{expect_success, prepare, put, run, run_on, start, wait_for_settings};
 
 fn is_refusing(node: &Node, cause: &str) -> bool {
     node.metric("remex_refusing", &format!("cause=\"{cause}\"")).unwrap() == Some(1.0)
@@ -213,25 +213,67 @@ fn waiting_node_reports_that_it_is_not_ready_and_the_guide_lists_all_causes() {
     }
 }
 
+/// Commands that raise the cluster version, with that version. `FIRST` is a revision at which `count` exists.
+const RAISING_COMMANDS: [(&str, u32); 4] = [
+    ("incr count --quiet", 5),
+    ("revert count --to FIRST --yes", 5),
+    ("forget count --yes", 5),
+    ("backup schedule --every 1h --to DIR/backups", 6),
+];
+
+/// Writes a key, and runs a command twice. Returns how many notes about the version each of the three steps has printed.
+fn count_version_notes(cluster: &Cluster, command: &str, version: u32) -> [usize; 3] {
+    let node = &cluster.nodes()[0];
+    put(node, "count", "1");
+    let first = node.get("/v1/kv/count?meta").unwrap().json().unwrap()["revision"].to_string();
+    ["put count 2", command, command].map(|line| {
+        let line =
+            line.replace("FIRST", &first).replace("DIR", cluster.directory().to_str().unwrap());
+        let output = User(node, "").run(&line, "");
+        assert_eq!(output.code, Some(0), "{output:?}");
+        output.stderr.matches(&format!("cluster version has risen to {version}, so")).count()
+    })
+}
+
+/// Starts a new cluster with the data of a snapshot.
+fn start_from(snapshot: &str) -> Cluster {
+    let mut cluster = prepare(1);
+    let node = cluster.node(0);
+    let directory = node.data_directory().to_str().unwrap();
+    expect_success(run(&[
+        "snapshot",
+        "restore",
+        snapshot,
+        "--name",
+        "n1",
+        "--data-dir",
+        directory,
+    ]));
+    node.start().unwrap();
+    node.wait_ready().unwrap();
+    cluster
+}
+
 #[test]
-fn only_the_command_that_raises_the_cluster_version_prints_a_note() {
-    for (command, version) in [
-        ("incr count --quiet", 5),
-        ("revert count --to 2 --yes", 5),
-        ("forget count --yes", 5),
-        ("backup schedule --every 1h --to DIR/backups", 6),
-    ] {
-        let cluster = start(1);
-        let node = &cluster.nodes()[0];
-        wait_for_settings(node);
-        let notes = |line: &str| {
-            let line = line.replace("DIR", cluster.directory().to_str().unwrap());
-            let output = User(node, "").run(&line, "");
-            assert_eq!(output.code, Some(0), "{output:?}");
-            output.stderr.matches(&format!("cluster version has risen to {version}, so")).count()
-        };
-        let lines = ["put count 1", "put count 2", command, command];
-        assert_eq!(lines.map(notes), [0, 0, 1, 0], "{command}");
+fn only_the_command_that_ends_the_way_back_to_an_earlier_release_prints_a_note() {
+    let of_first_release =
+        concat!(env!("CARGO_MANIFEST_DIR"), "/tests/releases/e368541c/backup.snapshot");
+    for (command, version) in RAISING_COMMANDS {
+        let cluster = start_from(of_first_release);
+        assert_eq!(count_version_notes(&cluster, command, version), [0, 1, 0], "{command}");
+    }
+}
+
+#[test]
+fn cluster_of_this_release_prints_no_note_about_downgrades_even_after_a_restore() {
+    let created = start(3);
+    let snapshot = created.directory().join("new.snapshot");
+    let snapshot = snapshot.to_str().unwrap();
+    expect_success(run_on(&created.nodes()[0], &["snapshot", "save", snapshot]));
+    for cluster in [&created, &start_from(snapshot)] {
+        for (command, version) in RAISING_COMMANDS {
+            assert_eq!(count_version_notes(cluster, command, version), [0, 0, 0], "{command}");
+        }
     }
 }
 

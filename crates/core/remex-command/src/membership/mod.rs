@@ -12,6 +12,7 @@
 //!   every majority from the first log entry. When its node starts, [`MemberChange::Update`] sets
 //!   the id of its data directory.
 
+mod creator;
 mod encoding;
 mod member;
 pub(crate) mod name;

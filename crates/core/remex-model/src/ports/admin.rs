@@ -103,8 +103,8 @@ pub trait Admin: fmt::Debug + Send + Sync + 'static {
     fn refusals(&self) -> Vec<Finding> {
         Vec::new()
     }
-    /// Returns the highest version to which a request to this node has raised the cluster.
-    /// Like [`Admin::leader`], it is needed for many requests.
+    /// Returns the highest version to which a request to this node has raised the cluster, unless the release that has
+    /// created the cluster supports it. Like [`Admin::leader`], it is needed for many requests.
     fn raised_version(&self) -> Option<ClusterVersion> {
         None
     }

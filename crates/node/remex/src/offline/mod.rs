@@ -246,7 +246,8 @@ fn create_cluster(
     name: String,
     prepare: impl FnOnce(&mut State<LsmEngine>) -> Result<(), CreateError>,
 ) -> Result<NewCluster, CreateError> {
-    let cluster = ClusterId(random::id()?);
+    let former = replica_storage::open_snapshot(snapshot)?.header().cluster;
+    let cluster = former.of_successor(random::id()?);
     let phase = Phase::Member { cluster, initial_members: Vec::new() };
     let identity = Identity { has_log: true, ..Identity::new(name.clone(), phase)? };
     // The addresses are unknown until the node starts. The node then stores them in the membership.

@@ -150,7 +150,11 @@ impl LeaderClient {
         match self.request_leader(context, request, &mut false).await? {
             PeerResponse::Accepted if context.caller.is_node() => Ok(()),
             PeerResponse::Accepted => {
-                replica.cluster.status.set_raised_version(version);
+                // The user is told that a downgrade is no longer possible, which matters only if an earlier release
+                // has run the cluster.
+                if replica.cluster.id.may_predate(version) {
+                    replica.cluster.status.set_raised_version(version);
+                }
                 Ok(())
             }
             other => Err(unexpected(&other)),

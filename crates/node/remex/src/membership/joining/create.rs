@@ -53,7 +53,7 @@ impl Creator {
     }
 
     pub(crate) fn create_single_node_cluster(&self) -> Result<JoinedCluster, OpenError> {
-        let cluster = ClusterId(random::id()?);
+        let cluster = ClusterId::of_new_cluster(random::id()?);
         let members = vec![self.local.member()];
         let mut identity = self.local.identity.lock();
         identity.set_phase(Phase::Member { cluster, initial_members: members.clone() })?;
@@ -123,7 +123,7 @@ impl Creator {
                     return Ok(());
                 };
                 let members = [new_nodes, pending].concat();
-                let cluster = ClusterId(random::id()?);
+                let cluster = ClusterId::of_new_cluster(random::id()?);
                 let promise = Phase::Promised { cluster, creator: local, members: members.clone() };
                 match self.local.identity.set_phase_if(&Phase::Fresh, promise)? {
                     true => self.request_promises(cluster, members, expect).await,

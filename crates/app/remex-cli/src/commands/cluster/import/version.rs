@@ -1,13 +1,13 @@
 //! The cluster version that the import of a whole etcd needs.
 
 use remex_client::{Call, Cluster};
-use remex_model::ClusterVersion;
+use remex_model::{ClusterId, ClusterVersion};
 
 use crate::options::Globals;
 use crate::session::{Session, show_notice};
 use crate::terminal::exit::{Exit, Failure};
 
-/// Fails if a member is too old for the accounts. Prints a notice if the import will raise the cluster version.
+/// Fails if a member is too old for the accounts. Prints a notice if the import ends the way back to an earlier release.
 pub(super) async fn check(needed: ClusterVersion, globals: &Globals) -> Result<(), Failure> {
     // The import itself reports a cluster that it cannot use.
     let Some(cluster) = read_cluster(globals).await else { return Ok(()) };
@@ -19,11 +19,22 @@ pub(super) async fn check(needed: ClusterVersion, globals: &Globals) -> Result<(
     if needed >= ClusterVersion::WIDE_ACCOUNTS {
         check_members(&cluster, needed, "the users and roles of etcd")?;
     }
-    show_notice(&format!(
-        "an import raises the cluster version to {needed}, after which a downgrade to a release \
-         before {release} is no longer possible"
-    ));
+    if may_predate(&cluster, needed) {
+        show_notice(&format!(
+            "an import raises the cluster version to {needed}, after which a downgrade to a release \
+             before {release} is no longer possible"
+        ));
+    }
     Ok(())
+}
+
+/// Returns whether the release that has created the cluster may lack the version.
+fn may_predate(cluster: &Cluster, version: ClusterVersion) -> bool {
+    let id = cluster.id.as_deref().unwrap_or_default();
+    match u64::from_str_radix(id, 16) {
+        Ok(id) => ClusterId(id).may_predate(version),
+        Err(_unknown) => true,
+    }
 }
 
 /// Returns false if a member is known to be too old to store the position of an import.

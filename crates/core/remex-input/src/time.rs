@@ -1,4 +1,4 @@
-//! The parser of all times, such as `500ms`, `1.5s` or `1 h 30 min`.
+//! Parses and formats all times, such as `500ms`, `1.5s` or `1 h 30 min`.
 
 use std::time::Duration;
 
@@ -50,6 +50,33 @@ pub fn duration(text: &str) -> Result<Duration, String> {
     Ok(Duration::from_millis(ms))
 }
 
+/// Returns a time as a person would type it, such as `7d`, `90m` or `1d12h30m`. [`duration`] accepts the result.
+pub fn format(time: Duration) -> String {
+    const UNITS: [(u128, &str); 5] =
+        [(86_400_000, "d"), (3_600_000, "h"), (60_000, "m"), (1_000, "s"), (1, "ms")];
+    let total_ms = time.as_millis();
+    if total_ms == 0 {
+        return "0s".to_owned();
+    }
+    // One unit is easier to read as long as its number is small: 36h, but not 180h.
+    for (unit_ms, unit) in UNITS {
+        let count = total_ms / unit_ms;
+        let is_small = count < 100 || total_ms < 10_000;
+        if total_ms.is_multiple_of(unit_ms) && is_small {
+            return format!("{count}{unit}");
+        }
+    }
+    let mut text = String::new();
+    let mut left_ms = total_ms;
+    for (unit_ms, unit) in UNITS {
+        if left_ms >= unit_ms {
+            text.push_str(&format!("{}{unit}", left_ms / unit_ms));
+            left_ms %= unit_ms;
+        }
+    }
+    text
+}
+
 /// Returns the length of a unit. Months and years have no fixed length.
 fn unit_ns(unit: &str) -> Option<u64> {
     Some(match unit.to_lowercase().as_str() {
@@ -93,6 +120,13 @@ mod tests {
             ("18446744073709551615ms", u64::MAX),
         ] {
             assert_eq!(duration(text), Ok(Duration::from_millis(ms)), "{text}");
+        }
+    }
+
+    #[test]
+    fn format_returns_times_as_people_type_them() {
+        for text in "0s 500ms 1500ms 90s 2m30s 90m 1d 36h 7d 7d12h 366d 6d23h59m55s".split(' ') {
+            assert_eq!(format(duration(text).unwrap()), text);
         }
     }
 

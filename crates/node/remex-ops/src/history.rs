@@ -145,10 +145,10 @@ pub async fn advise(call: &Call, end: &HistoryEnd) -> Advice {
         let detail = format!("{start}, because of an earlier value of the setting {name}");
         return Advice { detail, hint: None };
     }
-    let limit = value.map_or(String::new(), |value| format!(" = {}", unit.format(value)));
+    let limit = value.map_or(String::new(), |value| format!(" = {}", unit.describe(value)));
     let more = match value {
-        Some(0) => unit.format(setting.default_value()),
-        Some(value) => unit.format(value.saturating_mul(2)),
+        Some(0) => unit.describe(setting.default_value()),
+        Some(value) => unit.describe(value.saturating_mul(2)),
         None => "VALUE".to_owned(),
     };
     let prefix = String::from_utf8_lossy(&prefix).replace('\'', r"'\''");

@@ -102,7 +102,10 @@ impl<'a> Query<'a> {
         let Some(text) = self.text(name) else { return Ok(None) };
         match units::duration(text) {
             Ok(duration) if (min..=max).contains(&duration) => Ok(Some(duration)),
-            Ok(_) => Err(invalid(name, text, &format!("it must be from {min:?} to {max:?}"))),
+            Ok(_) => {
+                let [min, max] = [min, max].map(remex_input::time::format);
+                Err(invalid(name, text, &format!("it must be from {min} to {max}")))
+            }
             Err(reason) => Err(invalid(name, text, &reason)),
         }
     }

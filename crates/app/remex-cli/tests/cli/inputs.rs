@@ -55,7 +55,7 @@ fn transactions_bodies_and_values_from_windows_are_understood() {
     for key in ["a", "b", "c"] {
         remex(&format!("get {key}")).expect(0, "Zoë");
     }
-    remex("settings history-age -o table").expect(0, "168h\n");
+    remex("settings history-age -o table").expect(0, "7d\n");
     let (status, response) = node.request("POST", "/v1/batch", b"[\"Zo\xeb\"]");
     assert!(status == 400 && response.contains("Latin-1"), "{response}");
 

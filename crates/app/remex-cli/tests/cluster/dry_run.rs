@@ -47,7 +47,7 @@ const OF_ROOT: &[(&str, i32, &str)] = &[
     ("lease revoke 99", 3, "lease"),
     ("bench put --prefix app/", 0, "would create or replace up to"),
     ("settings history-age 1s", 0, "would delete the history beyond 1s permanently"),
-    ("settings history-age --unset", 0, "from 24h to 24h"),
+    ("settings history-age --unset", 0, "from 1d to 1d"),
     ("settings max-key-chars 0", 2, "out of range"),
     ("cluster remove n2", 0, "would leave 2 voters, and the next failure"),
     ("cluster remove n9", 3, "no member n9"),

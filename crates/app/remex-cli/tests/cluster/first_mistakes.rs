@@ -1,6 +1,6 @@
 //! The messages for the usual mistakes of a new user lead to the right command.
 
-use crate::cluster::{put, run, run_on, start};
+use crate::cluster::{expect_success, put, run, run_on, start, wait_for_settings};
 
 #[test]
 fn folder_without_its_slash_is_named_as_a_prefix() {
@@ -18,6 +18,28 @@ fn folder_without_its_slash_is_named_as_a_prefix() {
     }
     let no_folder = run_on(node, &["del", "app/de"]);
     assert_eq!((&*no_folder.stdout, &*no_folder.stderr), ("deleted 0\n", ""));
+}
+
+#[test]
+fn days_are_echoed_as_days_except_in_json() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    wait_for_settings(node);
+    put(node, "a", "1");
+    expect_success(run_on(node, &["lease", "grant", "7d"]));
+    let schedule = format!("backup schedule --every 7d --to {}/b", cluster.directory().display());
+    for line in [
+        "settings history-age 7d --dry-run -o table",
+        "settings history-age 7d -o table",
+        "settings -o table",
+        "touch a --ttl 7d --dry-run",
+        "lease ls -o table",
+        &format!("{schedule} -o table"),
+    ] {
+        let printed = expect_success(run_on(node, &Vec::from_iter(line.split(' '))));
+        assert!(printed.contains("7d") && !printed.contains("168h"), "{line}: {printed}");
+    }
+    assert!(expect_success(run_on(node, &["settings", "history-age"])).contains(r#""168h""#));
 }
 
 #[test]

@@ -45,7 +45,7 @@ impl Schedule {
     /// [`ErrorCode::BadRequest`] if a number is out of range.
     pub fn new(to: Destination, every_ms: u64, keep: u64) -> Result<Self, Error> {
         if !EVERY_MS.contains(&every_ms) {
-            let every = Unit::Milliseconds.format(every_ms);
+            let every = Unit::Milliseconds.describe(every_ms);
             let detail = format!("`every` is {every}, but must be from 1s to 366d");
             return Err(invalid(detail, "use a time such as 1h"));
         }
@@ -69,7 +69,7 @@ impl Schedule {
         let fits_days =
             DAY_MS.is_multiple_of(self.every_ms) || self.every_ms.is_multiple_of(DAY_MS);
         if at.is_some() && !fits_days {
-            let every = Unit::Milliseconds.format(self.every_ms);
+            let every = Unit::Milliseconds.describe(self.every_ms);
             let detail =
                 format!("`every` is {every}, but with `at` it must divide a day or be whole days");
             return Err(invalid(detail, "use a time such as 6h, 1d or 7d"));

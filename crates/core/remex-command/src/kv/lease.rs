@@ -82,8 +82,8 @@ impl Write {
             _ => (TTL_MAX, "use a shorter time to live, or store the key without one"),
         };
         if ttl > max {
-            let (seconds, max) = (ttl.as_secs(), max.as_secs());
-            let detail = format!("the time to live is {seconds} s, the limit is {max} s");
+            let [ttl, max] = [ttl, max].map(remex_input::time::format);
+            let detail = format!("the time to live is {ttl}, the limit is {max}");
             return Err(Error::new(ErrorCode::BadRequest, detail).hint(hint));
         }
         let ttl_ms = u64::try_from(ttl.max(TTL_MIN).as_millis()).expect("the limit fits");

@@ -1,5 +1,7 @@
 //! The units of settings.
 
+use std::time::Duration;
+
 use super::units;
 
 /// The unit of a setting.
@@ -36,7 +38,17 @@ impl Unit {
         }
     }
 
-    /// Returns a value as text, with the largest unit that divides it.
+    /// Returns a value for a person, who would write `7d` instead of `168h`.
+    #[doc(hidden)]
+    pub fn describe(self, value: u64) -> String {
+        if self == Self::Milliseconds && value > 0 {
+            return remex_input::time::format(Duration::from_millis(value));
+        }
+        self.format(value)
+    }
+
+    /// Returns a value as text, with the largest unit that divides it. Times have no unit above hours, because fields of
+    /// responses and audit records must be the same in all releases.
     pub fn format(self, value: u64) -> String {
         let units: &[(u64, &str)] = match self {
             Self::Switch => return if value == 0 { "off" } else { "on" }.to_owned(),

@@ -48,7 +48,7 @@ pub(super) fn of_cluster(monitor: &Monitor) -> Option<Finding> {
             format!(
                 "No backup in {to} has succeeded for more than {}. The cluster may have had no \
                  leader, or the destination may be slow. To see the running backup:",
-                Unit::Milliseconds.format(*every_ms)
+                Unit::Milliseconds.describe(*every_ms)
             ),
             "remex backup schedule".to_owned(),
         ),

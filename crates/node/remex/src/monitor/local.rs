@@ -202,7 +202,7 @@ fn short_history(short: &ShortHistory, name: &str) -> Finding {
         true => ("The history".to_owned(), String::new()),
         false => (format!("The history of {prefix}"), format!(" --prefix={}", quoted(&prefix))),
     };
-    let (kept, age) = (rough_time(short.kept_ms), Unit::Milliseconds.format(short.age_ms));
+    let (kept, age) = (rough_time(short.kept_ms), Unit::Milliseconds.describe(short.age_ms));
     let (member, cause, change) = match short.limit {
         HistoryLimit::Bytes(bytes) => {
             let larger = Unit::Bytes.format(bytes.saturating_mul(4).max(SUGGESTED_BYTES_MIN));

@@ -80,7 +80,7 @@ fn before_history(end: &HistoryEnd, now: LogTime) -> Error {
     let age = end.time_ms.map_or_else(String::new, |time_ms| {
         let age_ms = millis(now.since(LogTime::from_stored_ms(time_ms)));
         let unit_ms = [3_600_000, 60_000].into_iter().find(|it| age_ms >= 2 * it).unwrap_or(1000);
-        let age = SettingId::HISTORY_AGE.unit().format((age_ms / unit_ms).max(1) * unit_ms);
+        let age = SettingId::HISTORY_AGE.unit().describe((age_ms / unit_ms).max(1) * unit_ms);
         format!(", which was written {age} ago")
     });
     let detail = format!(

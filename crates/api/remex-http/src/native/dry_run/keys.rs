@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use remex_input::size;
+use remex_input::{size, time};
 use remex_model::auth::describe_range;
 use remex_model::{
     Consistency, Error, ErrorCode, Get, Key, KeyRange, List, Operation, ReadLeases, ReadOptions,
@@ -64,7 +64,7 @@ pub(super) fn set_lease(key: &Key, id: u64, grant: &[Write]) -> String {
     let name = quoted(key);
     match grant {
         [Write::GrantLease { ttl_ms, .. }] => {
-            format!("delete {name} after {:?}", Duration::from_millis(*ttl_ms))
+            format!("delete {name} after {}", time::format(Duration::from_millis(*ttl_ms)))
         }
         _ if id == 0 => format!("keep {name} without a time limit"),
         _ => format!("delete {name} when the lease {} ends", lease::text(id)),

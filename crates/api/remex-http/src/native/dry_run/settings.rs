@@ -16,7 +16,7 @@ pub(super) fn change(stored: &ClusterSettings, change: &SettingChange) -> Vec<St
     let [old, new] = [stored, &changed].map(|it| effective_value(it, setting, &change.prefix));
     let [from, to] = [old, new].map(|value| match value {
         u64::MAX => "unlimited".to_owned(),
-        value => setting.unit().format(value),
+        value => setting.unit().describe(value),
     });
     let mut would = vec![format!("change {}{scope} from {from} to {to}", setting.name())];
     if new < old && setting.is_history() {
@@ -59,7 +59,7 @@ pub(super) fn quota(stored: &Quotas, write: &AdminWrite) -> Vec<String> {
 /// Returns the scope and the limits of a quota.
 fn describe(quota: &Quota) -> String {
     let limit = |it: Resource| {
-        Some(format!("{} {}", it.name(), it.unit().format(quota.limits[it as usize]?)))
+        Some(format!("{} {}", it.name(), it.unit().describe(quota.limits[it as usize]?)))
     };
     let limits: Vec<String> = Resource::ALL.into_iter().filter_map(limit).collect();
     let limits = if limits.is_empty() { "no limits".to_owned() } else { limits.join(", ") };

@@ -47,7 +47,8 @@ impl RequestBody {
         };
         let wait = duration("wait", self.wait)?.unwrap_or_default();
         if wait > WAIT_MAX {
-            let detail = format!("`wait` is {wait:?}; it must be at most {WAIT_MAX:?}");
+            let [wait, max] = [wait, WAIT_MAX].map(remex_input::time::format);
+            let detail = format!("`wait` is {wait}; it must be at most {max}");
             return Err(Error::new(ErrorCode::BadRequest, detail)
                 .hint("repeat the request until you have the lock"));
         }

@@ -72,7 +72,8 @@ impl Settings {
             _ if !is_shown => Ok(()),
             Format::Json => output::document(&response.body),
             _ => {
-                output::write(&output::record(text(&response.json::<Value>()?["value"]).as_bytes()))
+                let value = describe(&name, &response.json::<Value>()?["value"]);
+                output::write(&output::record(value.as_bytes()))
             }
         }
     }
@@ -118,7 +119,7 @@ fn table(all: &Value) -> String {
     let mut lines = String::new();
     let mut add = |prefix: &str, values: &Value| {
         for (name, value) in values.as_object().into_iter().flatten() {
-            let value = text(value);
+            let value = describe(name, value);
             let line = match prefix {
                 "" => format!("{name:<18} {value}"),
                 prefix => format!("{name:<18} {value:<10} for keys with the prefix {prefix}"),
@@ -134,6 +135,13 @@ fn table(all: &Value) -> String {
     lines
 }
 
-fn text(value: &Value) -> String {
-    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+/// Returns the value of a setting for a person. The node sends long times in hours.
+fn describe(name: &str, value: &Value) -> String {
+    let Some(text) = value.as_str() else { return value.to_string() };
+    // A newer node can have settings that this program does not know.
+    let Ok(setting) = SettingId::from_name(name) else { return text.to_owned() };
+    match setting.unit().parse(text) {
+        Ok(number) => setting.unit().describe(number),
+        Err(_unknown_form) => text.to_owned(),
+    }
 }

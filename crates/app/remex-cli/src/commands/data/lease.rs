@@ -119,7 +119,7 @@ impl Lease {
                 let call = LeaseObject::renew_call(&id);
                 let Some(response) = send(globals, &call).await? else { return Ok(()) };
                 let lease: LeaseObject = response.json()?;
-                globals.note(&format!("lease {} ends in {}", lease.id, seconds(lease.ttl_ms)));
+                globals.note(&format!("lease {} ends in {}", lease.id, format_time(lease.ttl_ms)));
                 Ok(())
             }
             Command::Revoke { id, dry_run } if dry_run.is_on => {
@@ -199,10 +199,10 @@ impl Ls {
 }
 
 fn row(lease: &LeaseObject) -> Vec<String> {
-    vec![lease.id.clone(), seconds(lease.ttl_ms), seconds(lease.remaining_ms)]
+    vec![lease.id.clone(), format_time(lease.ttl_ms), format_time(lease.remaining_ms)]
 }
 
-/// Formats a time in whole seconds.
-fn seconds(ms: u64) -> String {
-    format!("{}s", ms / 1000)
+/// Formats a time without its fraction of a second.
+fn format_time(ms: u64) -> String {
+    remex_input::time::format(Duration::from_secs(ms / 1000))
 }

@@ -220,10 +220,6 @@ impl Parser for RelatedTime {
     }
 }
 
-/// Returns a time with the largest unit that divides it.
-pub(super) fn format_time(ms: u64) -> String {
-    match ms > 0 && ms.is_multiple_of(DAY_MS) {
-        true => format!("{}d", ms / DAY_MS),
-        false => Unit::Milliseconds.format(ms),
-    }
+fn format_time(ms: u64) -> String {
+    Unit::Milliseconds.describe(ms)
 }

@@ -7,7 +7,6 @@ use std::path::Path;
 use remex_model::{SettingId, Unit};
 
 use super::definitions::ALL;
-use super::parsers::format_time;
 use super::setting::{Group, Setting};
 
 /// The lines around a generated table.
@@ -47,10 +46,7 @@ fn node_row(setting: &Setting) -> [String; 4] {
 }
 
 fn cluster_row(setting: SettingId) -> [String; 5] {
-    let format = |value| match setting.unit() {
-        Unit::Milliseconds => format_time(value),
-        unit => unit.format(value),
-    };
+    let format = |value| setting.unit().describe(value);
     let default = match setting.default_value() {
         u64::MAX => "no limit".to_owned(),
         value => format!("`{}`", format(value)),

@@ -238,7 +238,7 @@ fn note_rewound(rewound: &Rewound, globals: &Globals) {
         output::note_line(&format!(
             "warning: {} had ended since; their keys are deleted {} after the start, unless clients renew them",
             counted(*revived_leases, "lease"),
-            Unit::Milliseconds.format(REVIVED_LEASE_MS)
+            Unit::Milliseconds.describe(REVIVED_LEASE_MS)
         ));
     }
     for key in forgotten {

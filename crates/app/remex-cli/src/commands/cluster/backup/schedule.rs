@@ -94,7 +94,7 @@ impl Schedule {
         {
             globals.note(&format!(
                 "the interval stays {}; for one backup a day, add --every 1d",
-                Unit::Milliseconds.format(new.every_ms)
+                Unit::Milliseconds.describe(new.every_ms)
             ));
         }
         if self.dry_run.is_on {
@@ -142,7 +142,7 @@ impl Schedule {
 
 fn describe_action(schedule: &backup::Schedule) -> String {
     let backup::Schedule { to, every_ms, at, keep, keep_daily, keep_weekly, .. } = schedule;
-    let every = Unit::Milliseconds.format(*every_ms);
+    let every = Unit::Milliseconds.describe(*every_ms);
     let at = at.map(|at| format!(" at {at}")).unwrap_or_default();
     let more = match (keep_daily, keep_weekly) {
         (0, 0) => String::new(),
@@ -223,7 +223,7 @@ fn describe(schedule: &BackupSchedule, jobs: &[BackupJob], globals: &Globals) ->
     let running = jobs.iter().find(|job| job.state == "running");
     let fields = [
         ("to", Some(format!("{to}{place}"))),
-        ("every", Some(Unit::Milliseconds.format(*every_ms))),
+        ("every", Some(Unit::Milliseconds.describe(*every_ms))),
         ("at", schedule.at.clone()),
         ("keep", Some(keep.to_string())),
         ("keep daily", (schedule.keep_daily > 0).then(|| schedule.keep_daily.to_string())),

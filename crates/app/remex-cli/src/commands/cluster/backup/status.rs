@@ -40,7 +40,7 @@ pub(in crate::commands::cluster) async fn describe(
         Some((time, _)) => format!("last at {}, in S3", local_time(&time)),
         None => "none has succeeded yet".to_owned(),
     };
-    let field = format!("every {}; {last}", Unit::Milliseconds.format(backup.every_ms));
+    let field = format!("every {}; {last}", Unit::Milliseconds.describe(backup.every_ms));
     let mut problem = problem(&backup.state).map(str::to_owned);
     if let Some(problem) = &mut problem {
         // Only root may read the cause.

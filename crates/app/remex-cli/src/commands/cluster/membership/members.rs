@@ -6,6 +6,7 @@ use clap::Args;
 use remex_client::{Call, Member, Members as List, Response};
 use serde_json::Value;
 
+use crate::commands::cluster::status::mirror::describe_time;
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::Failure;
@@ -99,7 +100,7 @@ pub(crate) fn ago(ms: u64) -> String {
     match ms {
         0..1_000 => format!("{ms} ms ago"),
         1_000..120_000 => format!("{} s ago", ms / 1_000),
-        _ => format!("{} min ago", ms / 60_000),
+        _ => format!("{} ago", describe_time(ms)),
     }
 }
 

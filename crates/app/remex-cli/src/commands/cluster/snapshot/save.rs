@@ -54,7 +54,8 @@ impl Save {
         }
         let limit = globals.timeout.unwrap_or(Duration::MAX);
         timeout(limit, self.save(&session, format)).await.unwrap_or_else(|_elapsed| {
-            let message = format!("the snapshot did not arrive within {limit:?}");
+            let limit = remex_input::time::format(limit);
+            let message = format!("the snapshot did not arrive within {limit}");
             Err(Failure::new(Exit::Unavailable, message)
                 .hint("raise or omit --timeout; the default has no limit for the whole download"))
         })

@@ -166,7 +166,8 @@ pub(super) async fn release(guard: LockGuard, session: &Session<'_>) {
     match guard.release().await {
         Ok(()) => session.client.close_sessions().await,
         Err(error) => session.globals.note(&format!(
-            "cannot release the lock, so it ends in up to {ttl:?}: {}",
+            "cannot release the lock, so it ends in up to {}: {}",
+            remex_input::time::format(ttl),
             error.problem.detail
         )),
     }

@@ -1,9 +1,10 @@
 """Runs the commands of README.md, and compares their output with the page. Needs root, curl and etcdctl.
 
-The commands are the lines of `sh` blocks. A `text` block is what the `sh` block before it prints on a terminal,
-apart from times of day. A line `…` in it stands for any lines. Any other block fails the check. A block that
-sets the PATH runs without the installed program. A node of `remex as` must listen on the addresses in its row of
-the table. Commands in sentences are only checked with `--help`. All nodes run in a private network.
+The commands are the lines of `sh` blocks. A `text` block is what the `sh` block before it prints on a
+terminal, apart from times of day, and a line `…` stands for any lines. Any other block fails the check. A
+block that sets the PATH runs without the installed program. A node of `remex as` must listen on the addresses
+in its row of the table. Commands in sentences are only checked with `--help`. All nodes run in a private
+network.
 """
 
 import argparse
@@ -109,7 +110,7 @@ def start_server(command: str, log: Path, servers: ExitStack) -> set[str]:
 
 
 def run_in_terminal(script: str, path: str) -> list[str]:
-    """Returns the lines that a script prints if its standard output is a terminal. The script must succeed."""
+    """Returns the lines that a successful script prints if its standard output is a terminal."""
     reader, terminal = pty.openpty()
     tty.setraw(terminal)
     with tempfile.TemporaryFile("w+") as errors:

@@ -250,9 +250,11 @@ fn sample_has_mistakes_to_undo_and_a_restart_adds_nothing() {
     let row = log.lines().find(|row| row.contains("kubectl-set")).unwrap();
     assert!(row.contains(&bad_rollout.to_string()) && row.contains("deployment/web"), "{log}");
 
-    dev.run(&format!("kube undo -n shop --to {} --yes", bad_rollout - 1));
+    dev.run(&format!("kube undo {bad_rollout} --yes"));
+    let restored = dev.run(&format!("kube undo -n shop --only-deleted --to {bad_rollout} --yes"));
+    assert!(restored.contains("service/web"), "{restored}");
     assert!(dev.run("kube get deployment/web -n shop").contains("shop/web:1.4.2"));
-    assert!(dev.run("kube get configmap/settings -n shop").contains("CURRENCY"));
+    assert!(dev.run("kube get service/web -n shop").contains("ClusterIP"));
     dev.run("del --prefix app/ --yes");
     let revision = dev.revision();
     let addresses = dev.addresses.clone();

@@ -21,11 +21,10 @@ pub(super) async fn write(client: &Client) -> Result<u64, Error> {
     let mut server = ApiServer { client, time };
 
     server.store(&mut objects::namespace(), "kubectl-create").await?;
-    let mut settings =
-        objects::config_map("settings", json!({ "CURRENCY": "EUR", "LOG_LEVEL": "info" }));
-    server.store(&mut settings, KUBECTL_APPLY).await?;
+    server.store(&mut objects::config_map(), KUBECTL_APPLY).await?;
     server.store(&mut objects::secret(), KUBECTL_APPLY).await?;
-    server.store(&mut objects::service(), KUBECTL_APPLY).await?;
+    let mut service = objects::service();
+    server.store(&mut service, KUBECTL_APPLY).await?;
     let mut web = objects::deployment(&GOOD);
     server.store(&mut web, KUBECTL_APPLY).await?;
     server.roll_out(&mut web, &GOOD, &["k2x9p", "w7mqz"], true).await?;
@@ -37,7 +36,8 @@ pub(super) async fn write(client: &Client) -> Result<u64, Error> {
     server.roll_out(&mut web, &BAD, &["t4hvn"], false).await?;
     server.store_status(&mut web, CONTROLLERS, objects::deployment_status(2, 3, 1)).await?;
 
-    client.send(&Batch::new().delete(&settings.key).call()).await?;
+    // The Pods do not need the Service, so the undo of the rollout leaves this mistake for a second undo.
+    client.send(&Batch::new().delete(&service.key).call()).await?;
     Ok(bad_rollout)
 }
 

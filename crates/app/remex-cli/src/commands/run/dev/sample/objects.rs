@@ -127,10 +127,13 @@ pub(super) fn namespace() -> Object {
     Object::with_key(format!("/registry/namespaces/{NAMESPACE}"), NAMESPACE, json)
 }
 
-pub(super) fn config_map(name: &str, data: Value) -> Object {
-    let mut json = json!({ "apiVersion": "v1", "kind": "ConfigMap" });
-    json["data"] = data;
-    Object::new("configmaps", name, json)
+pub(super) fn config_map() -> Object {
+    let json = json!({
+        "apiVersion": "v1",
+        "kind": "ConfigMap",
+        "data": { "CURRENCY": "EUR", "LOG_LEVEL": "info" },
+    });
+    Object::new("configmaps", "settings", json)
 }
 
 pub(super) fn secret() -> Object {

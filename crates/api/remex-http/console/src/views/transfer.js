@@ -54,7 +54,7 @@ async function previewTransfer(subject, target, isMove) {
       plan.warnings?.map((it) => notice('warn', prose(sentence(it)))),
       scrolling('Keys', table(['From', 'To'], plan.keys.map(({ from, to, replaces, equal }) =>
         [showKey(from), [showKey(to), ' ', replaces && (equal ? badge('equal', 'good') : badge('exists', 'warn'))]]))),
-      replaced > 0 && scrolling('Changes', plan.changes.filter((it) => it.change === 'changed').map((it) => showDifference(it))),
+      replaced > 0 && scrolling('Changes', plan.changes.filter((it) => it.change === 'changed').map((it) => showDifference(it, plan.revision))),
       replaced > 0 && plan.truncated && h('p', { class: 'muted' }, 'Only the first changes are shown.'),
     ],
     label,

@@ -1,10 +1,14 @@
 //! Checks whether another node may exchange messages with this node. The same checks apply to connections in
 //! both directions.
+//!
+//! Raft assumes that each member is one process, which never forgets its votes and its acknowledged entries. So a
+//! node is refused if it has another or an older data directory than the member, or if a second process runs with a
+//! copy of that directory. It must also belong to this cluster, and support its version.
 
 use std::sync::Arc;
 
 use remex_consensus::Mark;
-use remex_model::Member;
+use remex_model::{Member, NodeId};
 use remex_replica::{Admission, PeerClaim, PeerRefusal};
 
 use super::{Cluster, Peer};
@@ -15,6 +19,7 @@ impl Cluster {
     /// reason, which names both nodes.
     pub(crate) fn admit(&self, remote: &Handshake) -> Result<Arc<Peer>, Refusal> {
         let local = self.handshake();
+        // This comes first, because node ids and log positions of another cluster mean nothing here.
         if remote.cluster != Some(self.id) {
             return Err(Refusal::new(
                 RefusalCode::OtherCluster,
@@ -29,20 +34,32 @@ impl Cluster {
             return Err(self.refuse_own_id(remote));
         }
         local.check_support(remote, self.membership().version())?;
-        let peer = self.peers().get(&remote.node.id).cloned();
+        let known_peer = self.peers().get(&remote.node.id).cloned();
+        self.check_member(known_peer.as_deref(), remote)
+            .map_err(|refusal| refusal_for(&refusal, &local, remote))?;
+        // An unknown node passes that check only while no leader is known. This node may then have missed the log
+        // entry that added it.
+        let peer = known_peer.unwrap_or_else(|| self.add_provisional(&remote.node));
+        self.check_single(&peer, remote)?;
+        Ok(peer)
+    }
+
+    /// Checks that the remote node may be a member, and still has the data of that member. The rules are in
+    /// [`Admission`], which does no I/O.
+    fn check_member(
+        &self,
+        known_peer: Option<&Peer>,
+        remote: &Handshake,
+    ) -> Result<(), PeerRefusal> {
         let Mark { term, index: last_index } = remote.position;
         let Member { id, incarnation, .. } = remote.node;
         let claim = PeerClaim { id, incarnation, term, last_index };
-        let (membership, marks) = (self.membership(), self.marks());
+        let membership = self.membership();
+        let marks = self.marks();
         let has_leader = self.leader().is_some();
-        let admission = Admission { membership: &membership, has_leader, marks: &marks };
-        admission
-            .check(&claim, peer.as_ref().map(|peer| peer.info().member.incarnation))
-            .map_err(|refusal| refusal_for(&refusal, &local, remote))?;
-        // Without a known leader, this node may have missed the log entry that added the remote node.
-        let peer = peer.unwrap_or_else(|| self.add_provisional(&remote.node));
-        self.check_single(&peer, remote)?;
-        Ok(peer)
+        let known_incarnation = known_peer.map(|peer| peer.info().member.incarnation);
+        Admission { membership: &membership, has_leader, marks: &marks }
+            .check(&claim, known_incarnation)
     }
 
     /// Returns the refusal for a remote node that has the node id of this node.
@@ -54,9 +71,11 @@ impl Cluster {
         Refusal::new(RefusalCode::Clone, self.describe_duplicate(remote, &self.local_member.name))
     }
 
+    /// Explains that the remote node runs twice. `reached` is the name of the node that has the other connection.
     fn describe_duplicate(&self, remote: &Handshake, reached: &str) -> String {
         let first = match self.peers().get(&remote.node.id) {
             Some(peer) => peer.info().member.peer_address,
+            // The remote node is a copy of this node.
             None => self.local_member.peer_address.clone(),
         };
         format!(
@@ -73,15 +92,53 @@ impl Cluster {
     /// one is alive. If two members are connected to different processes, the process that is connected to
     /// the leader stays.
     fn check_single(&self, peer: &Peer, remote: &Handshake) -> Result<(), Refusal> {
-        let mine = peer.session().is_some_and(|session| session != remote.session);
-        let reached = if mine && self.has_recent_contact(peer) {
-            self.local_member.name.clone()
-        } else if let Some(other) = self.find_conflicting_peer(peer.id, remote.session) {
-            self.name(other)
-        } else {
-            return Ok(());
+        let refuse = |reached: &str| {
+            Refusal::new(RefusalCode::Clone, self.describe_duplicate(remote, reached))
         };
-        Err(Refusal::new(RefusalCode::Clone, self.describe_duplicate(remote, &reached)))
+        let has_other_process = peer.session().is_some_and(|session| session != remote.session);
+        // An open connection alone proves nothing, because a machine that has lost its power does not close it.
+        if has_other_process && self.has_recent_contact(peer) {
+            return Err(refuse(&self.local_member.name));
+        }
+        if let Some(witness) = self.find_conflicting_peer(peer.id, remote.session) {
+            return Err(refuse(&self.name(witness)));
+        }
+        Ok(())
+    }
+
+    /// Detects two processes with the same node id. Returns a peer that is connected to another process of
+    /// node `id` than `session`, if that process takes precedence.
+    pub(crate) fn find_conflicting_peer(&self, id: NodeId, session: u64) -> Option<NodeId> {
+        let leader = self.leader();
+        // The process that is connected to the leader takes precedence, so the leader keeps its own connection.
+        if leader == Some(self.local_member.id) {
+            return None;
+        }
+        let peers = self.peers.load();
+        for witness in peers.values() {
+            if witness.id == id || !self.is_alive(witness) {
+                continue;
+            }
+            let Some(vitals) = witness.recent_vitals() else { continue };
+            let connection = vitals.sessions.iter().find(|(node, _)| *node == id);
+            let Some(&(_, other_session)) = connection else { continue };
+            let other_takes_precedence = match leader {
+                Some(leader) => witness.id == leader && vitals.leads && other_session != session,
+                // Without a leader, the higher number takes precedence, so that all nodes decide alike. But a faulty
+                // witness may report a false number. It is then usually connected to the process `session`, so
+                // that process must confirm that it has no such connection.
+                None => {
+                    other_session > session
+                        && peers.get(&id).is_some_and(|suspect| {
+                            suspect.lacks_connection_from(witness.id, session)
+                        })
+                }
+            };
+            if other_takes_precedence {
+                return Some(witness.id);
+            }
+        }
+        None
     }
 }
 
@@ -114,7 +171,7 @@ fn refusal_for(refusal: &PeerRefusal, local: &Handshake, remote: &Handshake) -> 
 mod tests {
     use remex_consensus::Marks;
     use remex_model::{
-        ClusterId, Decoder, Encoder, Incarnation, Index, MemberChange, Membership, NodeId,
+        ClusterId, Decoder, Encoder, Incarnation, Index, MemberChange, Membership,
         SupportedVersions, Term,
     };
     use remex_replica::Vitals;

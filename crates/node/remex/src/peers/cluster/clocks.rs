@@ -1,7 +1,10 @@
-//! Members send each other their clocks. So a leader cannot take the log far ahead of the majority, and each follower knows
-//! the time of the log.
+//! Members send each other the time of their clocks, for two reasons:
 //!
-//! The entries cannot tell a follower this time, because a quiet cluster has none, and a lagging member applies old ones.
+//! - The leader writes its time into each log entry, and tokens and backups depend on that time. So a leader with a
+//!   wrong clock must not take the log far ahead of the majority ([`Cluster::update_clock`]).
+//! - Each follower must know the current time of the log ([`Cluster::log_time`]). The entries cannot tell it, because a
+//!   quiet cluster has none, and a lagging member applies old ones.
+//!
 //! The frame is `u8 0xf2, u64 own time, u64 time for new entries`, in milliseconds since 1970.
 
 use std::time::{Duration, Instant};
@@ -41,61 +44,94 @@ pub(super) struct Clocks {
 
 /// The time that a clock has shown at an instant.
 #[derive(Clone, Copy, Debug)]
-struct Reading(LogTime, Instant);
+struct Reading {
+    time: LogTime,
+    /// On the monotonic clock of this node. For the clock of a peer, this is when its frame arrived.
+    taken_at: Instant,
+}
 
 impl Reading {
-    fn time_at(self, now: Instant) -> LogTime {
-        let passed_ms = millis(now.saturating_duration_since(self.1));
-        LogTime::from_stored_ms(self.0.to_stored_ms().saturating_add(passed_ms))
+    fn now(time: LogTime) -> Self {
+        Self { time, taken_at: Instant::now() }
     }
 
+    /// Returns what the clock shows at a later instant, unless it makes a step.
+    fn time_at(self, instant: Instant) -> LogTime {
+        let passed_ms = millis(instant.saturating_duration_since(self.taken_at));
+        LogTime::from_stored_ms(self.time.to_stored_ms().saturating_add(passed_ms))
+    }
+
+    /// Returns whether this reading is not what an earlier one predicts, in either direction.
     fn differs_from(self, earlier: Self) -> bool {
-        let expected = earlier.time_at(self.1);
-        self.0.since(expected).max(expected.since(self.0)) > TOLERANCE
+        let expected = earlier.time_at(self.taken_at);
+        let ahead = self.time.since(expected);
+        let behind = expected.since(self.time);
+        ahead > TOLERANCE || behind > TOLERANCE
     }
 
-    /// Returns the time of the leader's clock at this reading of the own clock, which is more exact if the two agree.
-    fn follow(self, leader: Option<Self>) -> LogTime {
-        let recent = leader.filter(|it| self.1.saturating_duration_since(it.1) < READING_AGE_MAX);
-        recent.filter(|it| self.differs_from(*it)).unwrap_or(self).time_at(self.1)
+    /// Returns the leader's time at the instant of this reading of the own clock.
+    fn leader_time(self, leader: Option<Self>) -> LogTime {
+        let Some(leader) = leader else { return self.time };
+        let is_recent = self.taken_at.saturating_duration_since(leader.taken_at) < READING_AGE_MAX;
+        if is_recent && self.differs_from(leader) {
+            return leader.time_at(self.taken_at);
+        }
+        // The leader's reading includes the delay of the network, so our own is more exact while the two agree.
+        self.time
     }
 }
 
 impl Cluster {
     /// Stores the time of this node's clock, and returns the time for new entries.
     pub(crate) fn update_clock(&self, own: LogTime) -> LogTime {
-        let own = Reading(own, Instant::now());
-        let entries = Reading(self.limit_by_majority(own), own.1);
+        let own = Reading::now(own);
+        let entries = Reading { time: self.limit_by_majority(own), taken_at: own.taken_at };
         let before = lock(&self.clock).replace(Clocks { own, entries });
-        // The peers must know of a step before they apply an entry with the new time.
-        if before.is_some_and(|before| entries.differs_from(before.entries)) {
-            self.peers.load().values().for_each(|peer| self.send_with_clock(peer, Vec::new()));
+        let has_stepped = before.is_some_and(|before| entries.differs_from(before.entries));
+        // The peers must know of a step before they apply an entry with the new time, so this cannot wait for the
+        // next status message.
+        if has_stepped {
+            for peer in self.peers.load().values() {
+                self.send_with_clock(peer, Vec::new());
+            }
         }
-        entries.0
+        entries.time
     }
 
-    /// Applies [`LEAD_MAX`]. The last reading of a silent voter still counts, because a new leader often replaces that voter.
-    fn limit_by_majority(&self, Reading(own, now): Reading) -> LogTime {
-        let peers = self.peers.load();
-        let limits = peers.iter().filter_map(|(id, peer)| {
-            let clocks = (*lock(&peer.clock))?;
-            Some((clocks.own.time_at(now + LEAD_MAX), *id))
-        });
-        let mut exceeded: Vec<_> = limits.filter(|(limit, _)| *limit < own).collect();
-        if exceeded.is_empty() {
-            return own;
+    /// Returns the own time, but at most [`LEAD_MAX`] ahead of a majority of the voters.
+    fn limit_by_majority(&self, own: Reading) -> LogTime {
+        // Each peer permits the times up to its own clock plus `LEAD_MAX`. The last reading of a silent voter still
+        // counts, because a new leader often replaces that voter.
+        let mut exceeded_limits = Vec::new();
+        for peer in self.peers.load().values() {
+            let Some(clocks) = *lock(&peer.clock) else { continue };
+            let limit = clocks.own.time_at(own.taken_at + LEAD_MAX);
+            if limit < own.time {
+                exceeded_limits.push((limit, peer.id));
+            }
+        }
+        // This is the usual case, which needs no look at the membership.
+        if exceeded_limits.is_empty() {
+            return own.time;
         }
         let membership = self.membership();
-        exceeded.retain(|(_, id)| membership.voters().any(|voter| voter == *id));
-        exceeded.sort_unstable();
-        exceeded.get(membership.voters().count() / 2).map_or(own, |(limit, _)| *limit)
+        exceeded_limits.retain(|(_, id)| membership.voters().any(|voter| voter == *id));
+        exceeded_limits.sort_unstable();
+        // The time may exceed the lowest limits, as long as their voters are no majority. The next limit holds.
+        let may_exceed = membership.voters().count() / 2;
+        match exceeded_limits.get(may_exceed) {
+            Some(&(limit, _)) => limit,
+            None => own.time,
+        }
     }
 
     /// Returns the time of the log. `entries` is the result of [`Self::update_clock`], and `leader` the last known leader.
     pub(crate) fn log_time(&self, entries: LogTime, leader: Option<NodeId>) -> LogTime {
         let peers = self.peers.load();
-        let leader = leader.and_then(|id| *lock(&peers.get(&id)?.clock));
-        Reading(entries, Instant::now()).follow(leader.map(|clocks| clocks.entries))
+        // A node is not its own peer, so the leader itself finds no reading here, and uses `entries`.
+        let leader = leader.and_then(|id| peers.get(&id));
+        let leader_clocks = leader.and_then(|leader| *lock(&leader.clock));
+        Reading::now(entries).leader_time(leader_clocks.map(|clocks| clocks.entries))
     }
 
     /// Returns the size of a step forward of the wall clock that this node has not followed yet.
@@ -107,10 +143,10 @@ impl Cluster {
 
     /// Sends frames to a peer, together with the time of this node's clock.
     pub(crate) fn send_with_clock(&self, peer: &Peer, mut frames: Vec<u8>) {
-        let reads_clocks = peer.info().supports.is_some_and(|it| it.newest >= SINCE);
-        // The lock keeps a time from before a step from overtaking the new one.
+        let reads_clocks = peer.info().supports.is_some_and(|supported| supported.newest >= SINCE);
+        // The lock is held until the frames are sent. Otherwise, a time from before a step could overtake the new one.
         let clock = lock(&self.clock);
-        if let Some(Clocks { own, entries }) = clock.filter(|_| reads_clocks) {
+        if reads_clocks && let Some(Clocks { own, entries }) = *clock {
             frame::append(&mut frames, |out| {
                 let mut encoder = Encoder::new(out);
                 encoder.u8(CLOCK_TAG);
@@ -119,11 +155,12 @@ impl Cluster {
                 }
             });
         }
-        if !frames.is_empty() {
-            peer.sender.send(&frames);
-            if !self.is_alive(peer) {
-                peer.measurements.undelivered.add();
-            }
+        if frames.is_empty() {
+            return;
+        }
+        peer.sender.send(&frames);
+        if !self.is_alive(peer) {
+            peer.measurements.undelivered.add();
         }
     }
 }
@@ -133,12 +170,10 @@ impl Peer {
     pub(crate) fn receive_clock(&self, payload: Bytes) -> Result<(), DecodeError> {
         let mut decoder = Decoder::new(payload);
         decoder.version("clock", &[CLOCK_TAG])?;
-        let mut read = |field| {
-            decoder.u64(field).map(|ms| Reading(LogTime::from_stored_ms(ms), Instant::now()))
-        };
-        let clocks = Clocks { own: read("own time")?, entries: read("time for entries")? };
+        let own = Reading::now(LogTime::from_stored_ms(decoder.u64("own time")?));
+        let entries = Reading::now(LogTime::from_stored_ms(decoder.u64("time for entries")?));
         decoder.finish()?;
-        *lock(&self.clock) = Some(clocks);
+        *lock(&self.clock) = Some(Clocks { own, entries });
         Ok(())
     }
 }
@@ -150,8 +185,9 @@ mod tests {
     #[test]
     fn node_follows_a_recent_reading_of_the_leader_that_differs() {
         let start = Instant::now();
-        let reading = |time_ms, second| {
-            Reading(LogTime::from_stored_ms(time_ms), start + Duration::from_secs(second))
+        let reading = |time_ms, second| Reading {
+            time: LogTime::from_stored_ms(time_ms),
+            taken_at: start + Duration::from_secs(second),
         };
         for (leader, expected_ms) in [
             (Some(reading(900_000, 58)), 902_000),
@@ -161,7 +197,7 @@ mod tests {
             (Some(reading(900_000, 0)), 100_000),
             (None, 100_000),
         ] {
-            assert_eq!(reading(100_000, 60).follow(leader).to_stored_ms(), expected_ms);
+            assert_eq!(reading(100_000, 60).leader_time(leader).to_stored_ms(), expected_ms);
         }
     }
 }

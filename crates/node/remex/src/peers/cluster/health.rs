@@ -1,10 +1,15 @@
-//! Decides whether a member can take log entries. Status, metrics, readiness, the APIs, and membership changes with their
-//! dry runs all ask [`Cluster::obstacle`].
+//! Decides whether a member can take log entries. Status, metrics, readiness, the APIs, and membership changes with
+//! their dry runs all ask [`Cluster::obstacle`].
 //!
-//! Each node reports the state of its own disk. The leader adds the state of its connections and the
-//! acknowledgements that it receives, and reports the result for all members. So all nodes that have contact to the
-//! leader give the same answer. Other nodes use their own connections.
+//! An [`Obstacle`] is the reason why a member cannot, and each node sends those that it knows in a [`Report`]:
+//!
+//! 1. Each node reports the state of its own disk.
+//! 2. The leader adds the state of its connections and the acknowledgements that it receives, and reports the
+//!    result for all members.
+//!
+//! So all nodes that have contact to the leader give the same answer. Other nodes use their own connections.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -17,21 +22,39 @@ use crate::shared::status::StatusValues;
 use crate::unpoisoned::lock;
 
 impl Cluster {
-    /// Returns why a member cannot take log entries.
+    /// Returns why a member cannot take log entries, or `None` if it can.
     pub(crate) fn obstacle(&self, id: NodeId) -> Option<Obstacle> {
-        let peers = self.peers();
-        let leader = self.leader().and_then(|leader| peers.get(&leader));
-        let report = leader.and_then(|leader| self.report_of(leader)).filter(|it| it.leads);
-        let reported = report.map(|report| report.obstacles.get(&id).cloned());
+        let leader_report = self.report_of_leader();
         if id == self.local_member.id {
-            let is_full = self.status.read(|values| values.disk.full);
-            let known = self.own_obstacle().or(reported.flatten());
-            return known.or_else(|| is_full.then(|| self.disk_full(id)));
+            return self.obstacle_of_this_node(leader_report.as_deref());
         }
-        reported.unwrap_or_else(|| match peers.get(&id) {
+        // The report of the leader covers all members, so it also counts if it has no obstacle for this one.
+        if let Some(report) = leader_report {
+            return report.obstacles.get(&id).cloned();
+        }
+        match self.peers().get(&id) {
             Some(peer) => self.observe(peer),
             None => Some(self.unreachable(id)),
-        })
+        }
+    }
+
+    /// Returns the most exact reason why this node cannot take entries.
+    fn obstacle_of_this_node(&self, leader_report: Option<&Report>) -> Option<Obstacle> {
+        if let Some(obstacle) = self.own_obstacle() {
+            return Some(obstacle);
+        }
+        // Only the leader knows whether its messages arrive, and whether this node lags.
+        let id = self.local_member.id;
+        if let Some(report) = leader_report
+            && let Some(obstacle) = report.obstacles.get(&id)
+        {
+            return Some(obstacle.clone());
+        }
+        // A full disk comes last, because it is the only obstacle with which a member still takes entries.
+        if self.status.read(|values| values.disk.full) {
+            return Some(self.disk_full(id));
+        }
+        None
     }
 
     /// Returns the kind of a member's obstacle.
@@ -52,59 +75,104 @@ impl Cluster {
             return healthy;
         }
         let working = membership.quorum(|id| self.takes_entries(id));
+        // The voters with full disks only fill up the quorum, so the margin is at most 0.
         QuorumView { reachable: working.reachable.min(working.needed), ..working }
     }
 
-    /// Returns whether a large delete should wait for the flush of a peer. It never waits for a peer that takes no entries.
+    /// Returns whether a peer has so many changes in memory that a large delete should wait for its flush.
     pub(crate) fn has_crowded_peer(&self) -> bool {
-        let is_crowded = |peer: &Peer| self.report_of(peer).is_some_and(|it| it.is_crowded);
+        let is_crowded = |peer: &Peer| self.report_of(peer).is_some_and(|report| report.is_crowded);
+        // A peer that takes no entries may never finish its flush, and would stop the delete for all.
         self.peers().values().any(|peer| is_crowded(peer) && self.takes_entries(peer.id))
     }
 
     /// Returns what keeps this node from taking entries, as far as it knows by itself.
     fn own_obstacle(&self) -> Option<Obstacle> {
         let name = &self.local_member.name;
-        let (waits_for_space, blocked_since, turned_at) =
-            self.status.read(|it| (it.waits_for_space, it.blocked_since, it.turned_at));
-        if waits_for_space {
+        if self.status.read(|values| values.waits_for_space) {
             let detail = format!("the disk of {name} is full, and has no space for log entries");
             return Some(Obstacle::new(Cause::NoSpace, detail));
         }
-        let waits = [
-            ("hangs: its Raft log", *lock(&self.status.log_busy_since)),
-            ("hangs: its storage engine", blocked_since),
-            ("hangs, or the node is overloaded: its main thread", turned_at),
-        ];
-        let hangs = waits.into_iter().find_map(|(problem, since)| {
-            let seconds = Some(since?.elapsed()).filter(|waited| *waited >= STUCK)?.as_secs();
-            let detail = format!("the disk of {name} {problem} has waited {seconds} s");
-            Some(Obstacle::new(Cause::DiskHangs, detail))
+        // The main thread comes last, because it also stops when it waits for the log.
+        let log_busy_since = *lock(&self.status.log_busy_since);
+        let waits = self.status.read(|values| {
+            [
+                ("hangs: its Raft log", log_busy_since),
+                ("hangs: its storage engine", values.blocked_since),
+                ("hangs, or the node is overloaded: its main thread", values.turned_at),
+            ]
         });
-        hangs.or_else(|| lock(&self.snapshot_wait).clone())
+        for (problem, since) in waits {
+            let Some(since) = since else { continue };
+            let waited = since.elapsed();
+            if waited >= STUCK {
+                let detail =
+                    format!("the disk of {name} {problem} has waited {} s", waited.as_secs());
+                return Some(Obstacle::new(Cause::DiskHangs, detail));
+            }
+        }
+        lock(&self.snapshot_wait).clone()
     }
 
     /// Returns what keeps a peer from taking entries from this node.
     fn observe(&self, peer: &Peer) -> Option<Obstacle> {
-        let own = self.report_of(peer).and_then(|report| report.obstacles.get(&peer.id).cloned());
-        if let Some(obstacle) = own.or_else(|| peer.refusal()) {
-            return Some(obstacle);
+        // The known causes come first, because they also make the peer silent or let it lag.
+        if let Some(report) = self.report_of(peer)
+            && let Some(obstacle) = report.obstacles.get(&peer.id)
+        {
+            return Some(obstacle.clone());
         }
-        // The driver thread receives the messages, so silence proves nothing while it waits for a disk.
-        let is_stalled = || self.status.read(|values| has_waited(values, VITALS_INTERVAL));
-        if !peer.accepts_messages() || !(self.is_alive(peer) || is_stalled()) {
+        if let Some(refusal) = peer.refusal() {
+            return Some(refusal);
+        }
+        if !self.is_reachable(peer) {
             return Some(self.unreachable(peer.id));
         }
+        // Lagging comes before a full disk, with which alone the peer would count as taking entries.
         let is_full = peer.vitals().is_some_and(|vitals| vitals.disk.full);
         if lock(&self.lags).is_lagging(peer.id) {
-            let detail = format!("{} has not caught up with the leader", self.name(peer.id));
-            let detail = if is_full { format!("{detail}, and its disk is full") } else { detail };
+            let mut detail = format!("{} has not caught up with the leader", self.name(peer.id));
+            if is_full {
+                detail.push_str(", and its disk is full");
+            }
             return Some(Obstacle::new(Cause::Lagging, detail));
         }
-        is_full.then(|| self.disk_full(peer.id))
+        if is_full {
+            return Some(self.disk_full(peer.id));
+        }
+        None
     }
 
+    /// Returns whether messages pass in both directions, as far as this node can tell.
+    fn is_reachable(&self, peer: &Peer) -> bool {
+        if !peer.accepts_messages() {
+            return false;
+        }
+        if self.is_alive(peer) {
+            return true;
+        }
+        // The driver thread receives the messages, so silence proves nothing while it waits for a disk.
+        self.status.read(|values| has_waited(values, VITALS_INTERVAL))
+    }
+
+    /// Returns the current report of the leader, or `None` on the leader itself.
+    fn report_of_leader(&self) -> Option<Arc<Report>> {
+        let peers = self.peers();
+        let leader = peers.get(&self.leader()?)?;
+        let report = self.report_of(leader)?;
+        // A report from before its election, or after it has stepped down, describes only the sender.
+        if !report.leads {
+            return None;
+        }
+        Some(report)
+    }
+
+    /// Returns the last report of a peer, unless it may be outdated.
     fn report_of(&self, peer: &Peer) -> Option<Arc<Report>> {
-        peer.recent_report().filter(|_| peer.is_connected())
+        if !peer.is_connected() {
+            return None;
+        }
+        peer.recent_report()
     }
 
     fn unreachable(&self, id: NodeId) -> Obstacle {
@@ -117,32 +185,42 @@ impl Cluster {
 
     /// Returns the report of this node for its peers.
     pub(crate) fn report(&self) -> Report {
-        let (local, is_crowded) = (self.local_member.id, self.status.read(|it| it.is_crowded));
-        if self.leader() != Some(local) {
-            let obstacles = self.own_obstacle().map(|own| (local, own)).into_iter().collect();
-            return Report { leads: false, is_crowded, obstacles };
+        let own_id = self.local_member.id;
+        let is_crowded = self.status.read(|values| values.is_crowded);
+        let leads = self.leader() == Some(own_id);
+        let mut obstacles = BTreeMap::new();
+        if leads {
+            for (member, _) in self.membership().members() {
+                if let Some(obstacle) = self.obstacle(member.id) {
+                    obstacles.insert(member.id, obstacle);
+                }
+            }
+        } else if let Some(obstacle) = self.own_obstacle() {
+            // Not `obstacle`, which includes the report of the leader. The two nodes would echo it forever.
+            obstacles.insert(own_id, obstacle);
         }
-        let membership = self.membership();
-        let obstacles = membership.members().map(|(member, _)| member.id);
-        let obstacles = obstacles.filter_map(|id| Some((id, self.obstacle(id)?))).collect();
-        Report { leads: true, is_crowded, obstacles }
+        Report { leads, is_crowded, obstacles }
     }
 
     /// Stores the report of a peer. The leader passes a change on at once.
     pub(crate) fn receive_report(&self, peer: &Peer, mut report: Report) {
         let membership = self.membership();
         report.obstacles.retain(|id, _| membership.get(*id).is_some());
-        let cause = |report: &Report| report.obstacles.get(&peer.id).map(|it| it.cause);
-        let has_changed = peer.recent_report().and_then(|old| cause(&old)) != cause(&report);
+        // Only the cause counts as a change, because the detail can contain a time that differs in each report.
+        let cause_in =
+            |report: &Report| report.obstacles.get(&peer.id).map(|obstacle| obstacle.cause);
+        let old_cause = peer.recent_report().and_then(|old| cause_in(&old));
+        let new_cause = cause_in(&report);
         peer.set_report(report);
-        if has_changed {
+        if new_cause != old_cause {
             self.vitals_due.notify_one();
         }
     }
 
     /// Stores which entries the members have acknowledged. `progress` is empty on a follower.
     pub(crate) fn record_progress(&self, progress: &[Progress], last: Index, now: Instant) {
-        if lock(&self.lags).update(progress, last, now) {
+        let has_changed = lock(&self.lags).update(progress, last, now);
+        if has_changed {
             self.vitals_due.notify_one();
         }
     }
@@ -156,7 +234,8 @@ impl Cluster {
     /// Stops reporting this node as the leader while its driver waits for a disk. The other voters elect a new
     /// leader, of which the driver learns only later.
     pub(crate) fn withdraw_stuck_leader(&self) {
-        if self.membership().voters().nth(1).is_none() {
+        // No other node can replace the only voter.
+        if self.membership().voters().count() < 2 {
             return;
         }
         self.status.update(|values| {
@@ -171,7 +250,8 @@ impl Cluster {
 
 /// Returns whether the driver has handled no message for this time.
 fn has_waited(values: &StatusValues, time: Duration) -> bool {
-    [values.turned_at, values.blocked_since].iter().flatten().any(|since| since.elapsed() >= time)
+    let is_long_ago = |since: Instant| since.elapsed() >= time;
+    values.turned_at.is_some_and(is_long_ago) || values.blocked_since.is_some_and(is_long_ago)
 }
 
 #[cfg(test)]

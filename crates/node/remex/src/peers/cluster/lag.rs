@@ -1,8 +1,11 @@
 //! Finds the members that do not keep up with the leader, whatever the reason is.
 //!
-//! The number of missing entries says little, because it depends on the load. A member lags once it needs a
-//! snapshot, or has acknowledged none of its missing entries for [`STUCK`]. It has caught up once it receives all
-//! entries that it lacked within this time (Raft thesis §4.2.1). So a member with a slow disk does not lag.
+//! The number of missing entries says little, because it depends on the load. So time decides:
+//!
+//! - A member begins to lag once it needs a snapshot, or has acknowledged none of its missing entries for [`STUCK`].
+//!   A member with a slow disk still acknowledges entries, so it does not lag.
+//! - It then catches up in *rounds* (Raft thesis §4.2.1). In each round, it must receive the entries that the leader
+//!   had when the round began. It has caught up once a round takes less than [`STUCK`], or it has all entries.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -12,7 +15,8 @@ use remex_model::{Index, NodeId};
 
 use crate::config::timeouts::STUCK;
 
-/// A pause of the leader counts at most this long, because acknowledgements may wait in its sockets.
+/// The time between two updates counts at most this long. After a longer pause of the leader, acknowledgements may
+/// wait in its sockets, and the members are not to blame.
 const STEP_MAX: Duration = Duration::from_millis(250);
 
 /// What the leader has observed since its election.
@@ -22,49 +26,85 @@ pub(super) struct Lags {
     updated_at: Option<Instant>,
 }
 
+/// What the leader has observed about one member.
 #[derive(Debug, Default)]
 struct Lag {
+    /// The last entry that the member has acknowledged.
     matched: Index,
     /// Time for which the member has lacked entries without acknowledging one.
     stalled: Duration,
-    /// While the member lags: the entry that it must reach, and the time since this entry was the last one.
-    goal: Option<(Index, Duration)>,
+    /// Set while the member lags.
+    round: Option<Round>,
+}
+
+/// One round of catching up.
+#[derive(Clone, Copy, Debug)]
+struct Round {
+    /// The last entry of the leader when the round began.
+    goal: Index,
+    elapsed: Duration,
 }
 
 impl Lags {
     pub(super) fn is_lagging(&self, id: NodeId) -> bool {
-        self.members.get(&id).is_some_and(|lag| lag.goal.is_some())
+        self.members.get(&id).is_some_and(|lag| lag.round.is_some())
     }
 
     /// Takes the progress of all members, which is empty on a follower. Returns whether a member has begun or
     /// ceased to lag.
     pub(super) fn update(&mut self, progress: &[Progress], last: Index, now: Instant) -> bool {
-        let step = self.updated_at.replace(now).map_or(Duration::ZERO, |at| now - at).min(STEP_MAX);
+        let step = match self.updated_at {
+            Some(previous) => (now - previous).min(STEP_MAX),
+            None => Duration::ZERO,
+        };
+        self.updated_at = Some(now);
+        // This forgets removed members, and all members once this node no longer leads.
         self.members.retain(|id, _| progress.iter().any(|member| member.id == *id));
         let mut has_changed = false;
         for member in progress {
             let lag = self.members.entry(member.id).or_default();
-            let was_lagging = lag.goal.is_some();
+            let was_lagging = lag.round.is_some();
             lag.update(member, last, step);
-            has_changed |= was_lagging != lag.goal.is_some();
+            let is_lagging = lag.round.is_some();
+            has_changed |= is_lagging != was_lagging;
         }
         has_changed
     }
 }
 
 impl Lag {
+    /// `last` is the last entry of the leader, and `step` the time since the previous update.
     fn update(&mut self, member: &Progress, last: Index, step: Duration) {
-        let has_advanced = std::mem::replace(&mut self.matched, member.matched) < member.matched;
-        let is_complete = member.matched >= last;
-        self.stalled =
-            if has_advanced || is_complete { Duration::ZERO } else { self.stalled + step };
-        self.goal = match self.goal {
-            _ if is_complete => None,
-            Some((goal, age)) if member.matched < goal => Some((goal, age + step)),
-            Some((_, age)) if age >= STUCK => Some((last, Duration::ZERO)),
-            _ if member.needs_snapshot || self.stalled >= STUCK => Some((last, STUCK)),
-            _ => None,
-        };
+        let has_advanced = member.matched > self.matched;
+        self.matched = member.matched;
+        // A member with all entries has nothing to acknowledge, so its silence does not count.
+        if has_advanced || member.matched >= last {
+            self.stalled = Duration::ZERO;
+        } else {
+            self.stalled += step;
+        }
+        self.round = self.next_round(member, last, step);
+    }
+
+    /// Returns the round in which the member is now, or `None` if it does not lag.
+    fn next_round(&self, member: &Progress, last: Index, step: Duration) -> Option<Round> {
+        if member.matched >= last {
+            return None;
+        }
+        if let Some(Round { goal, elapsed }) = self.round {
+            if member.matched < goal {
+                return Some(Round { goal, elapsed: elapsed + step });
+            }
+            // The leader may have appended many entries during a long round, so another one follows.
+            if elapsed >= STUCK {
+                return Some(Round { goal: last, elapsed: Duration::ZERO });
+            }
+        }
+        if member.needs_snapshot || self.stalled >= STUCK {
+            // The first round counts as long, because the member has lacked its entries before it began.
+            return Some(Round { goal: last, elapsed: STUCK });
+        }
+        None
     }
 }
 

@@ -1,10 +1,23 @@
 //! The cluster as this node sees it: its members, the connections to them, and their last status messages.
 //!
-//! The peers follow the applied membership ([`Cluster::update`]). A node without a leader may have missed
-//! changes of the membership, and all members that it knows may have been replaced. Therefore it also accepts
-//! nodes of the same cluster that are missing in its membership. They are *provisional* peers. A node that
-//! has just joined learns the membership from such a peer. The module `admit` decides which nodes are
-//! accepted, and the module `health` decides which members can take log entries.
+//! A *peer* is a node with which this node exchanges messages. Normally, the peers are the other members of the
+//! applied membership ([`Cluster::update`]). There are two exceptions:
+//!
+//! - A node without a leader may have missed changes of the membership, and all members that it knows may have
+//!   been replaced. Therefore it also accepts nodes of the same cluster that are missing in its membership, as
+//!   *provisional* peers. A node that has just joined learns the membership from such a peer.
+//! - A pending member, which was added before its node started, is no peer until a node *claims* its id.
+//!
+//! Peers send each other a status message ([`Vitals`]) every second, so silence shows that a peer is gone.
+//!
+//! | module | content |
+//! |---|---|
+//! | `peer`, `sender` | what this node knows about one peer, and how it sends messages to it |
+//! | `admit` | which nodes may connect |
+//! | `health`, `lag`, `obstacle` | which members can take log entries |
+//! | `clocks` | the time of the log |
+//!
+//! Invariant: the map of peers is never modified, only replaced under the lock `claims`. So reading it needs no lock.
 
 mod admit;
 mod clocks;
@@ -37,6 +50,7 @@ use crate::unpoisoned::lock;
 
 pub(crate) type Peers = BTreeMap<NodeId, Arc<Peer>>;
 
+/// The state that the driver, the connections and the requests of one node share about the other nodes.
 #[derive(Debug)]
 pub(crate) struct Cluster {
     pub(crate) id: ClusterId,
@@ -48,6 +62,7 @@ pub(crate) struct Cluster {
     /// the same node id.
     pub(crate) session: u64,
     pub(crate) security: Security,
+    /// The zero point of the timestamps in status messages.
     started: Instant,
     /// Leader, membership and log position, which the driver publishes.
     pub(crate) status: Arc<PublishedStatus>,
@@ -59,6 +74,7 @@ pub(crate) struct Cluster {
     vitals: Mutex<Vitals>,
     /// The last readings of this node's clocks.
     clock: Mutex<Option<Clocks>>,
+    /// Which members lag. It is empty unless this node leads.
     lags: Mutex<Lags>,
     /// Set while this node waits for a snapshot.
     snapshot_wait: Mutex<Option<Obstacle>>,
@@ -110,9 +126,11 @@ impl Cluster {
 
     /// Returns what the membership should contain about this node.
     pub(crate) fn own_entry(&self) -> Member {
-        let Member { peer_address, .. } = &self.local_member;
-        let peer_address = lock(&self.moved_to).as_ref().unwrap_or(peer_address).clone();
-        Member { peer_address, ..self.local_member.clone() }
+        let mut entry = self.local_member.clone();
+        if let Some(address) = lock(&self.moved_to).as_ref() {
+            entry.peer_address.clone_from(address);
+        }
+        entry
     }
 
     /// Returns the newest term and the last entry of this node's log. The log contains at least all entries
@@ -122,7 +140,7 @@ impl Cluster {
         Mark { term: values.leadership.term, index: values.last }
     }
 
-    /// Returns what this node knows when a peer refuses its connection.
+    /// Returns the facts with which this node decides whether to believe a peer that refuses its connection.
     pub(crate) fn refused_by(&self, peer: NodeId) -> RefusedNode {
         let has_other_leader = self.leader().is_some_and(|leader| leader != peer);
         RefusedNode { position: self.position(), has_other_leader }
@@ -155,46 +173,37 @@ impl Cluster {
     /// Publishes an applied membership. Closes connections to removed members.
     pub(crate) fn update(&self, membership: &Arc<Membership>) {
         let claims = lock(&self.claims);
-        let current = self.status.membership();
-        let old = self.peers.load_full();
-        let mut peers = Peers::new();
-        // Only an administrator replaces the address that a running node has announced.
-        let moved = |known: Member| {
-            let (before, after) = (current.get(known.id)?.0, membership.get(known.id)?.0);
-            let was_current = !before.is_pending() && before.peer_address == known.peer_address;
-            Some(after.peer_address.clone()).filter(|new| was_current && *new != known.peer_address)
-        };
-        if let Some(address) = moved(self.own_entry()) {
+        let previous = self.status.membership();
+        if let Some(address) = find_assigned_address(&self.own_entry(), &previous, membership) {
             *lock(&self.moved_to) = Some(address);
         }
-        let others = membership.members().filter(|(member, _)| member.id != self.local_member.id);
-        for (member, _) in others {
+
+        let old_peers = self.peers.load_full();
+        let mut peers = Peers::new();
+        for (mut member, _) in membership.members() {
+            if member.id == self.local_member.id {
+                continue;
+            }
             // A member that was added before its node started is no peer until a node joins under its id.
-            let member = match member.is_pending() {
-                false => member,
-                true => match claims.iter().find(|claim| claim.id == member.id) {
-                    Some(claim) => claim,
-                    None => continue,
-                },
-            };
-            let peer = match old.get(&member.id) {
+            if member.is_pending() {
+                let Some(claim) = claims.iter().find(|claim| claim.id == member.id) else {
+                    continue;
+                };
+                member = claim;
+            }
+            let peer = match old_peers.get(&member.id) {
+                // The same `Peer` stays, because it has the open connections.
                 Some(peer) => {
-                    // A connected peer has sent its current name and addresses, which may be newer than those
-                    // in the membership.
-                    let changed = current.get(member.id).map(|(info, _)| info) != Some(member);
-                    if changed && !peer.is_connected() {
-                        peer.set_member(member);
-                    } else if let Some(address) = moved(peer.info().member) {
-                        peer.set_peer_address(address);
-                    }
-                    peer.set_provisional(false);
+                    update_peer(peer, member, &previous, membership);
                     Arc::clone(peer)
                 }
                 None => Arc::new(Peer::new(member.clone(), false)),
             };
             peers.insert(member.id, peer);
         }
+
         self.status.set_membership(Arc::clone(membership));
+        // An empty membership only means that no entry is applied yet, so the stored log positions must stay.
         if !membership.is_empty() {
             lock(&self.vitals).marks.keep_members(membership);
         }
@@ -203,17 +212,21 @@ impl Cluster {
 
     /// Adds nodes as peers that have joined as voters under ids that the cluster had reserved for them.
     pub(crate) fn add_claims(&self, claims: &[Member]) {
-        let mut info = lock(&self.claims);
-        let current = self.status.membership();
+        let mut known_claims = lock(&self.claims);
+        let membership = self.status.membership();
         let mut peers = Peers::clone(&self.peers.load());
         for claim in claims {
-            if !info.iter().any(|info| info.id == claim.id) {
-                info.push(claim.clone());
+            // `update` needs the claim again, because it builds all peers anew.
+            if !known_claims.iter().any(|known| known.id == claim.id) {
+                known_claims.push(claim.clone());
             }
-            let pending = current.get(claim.id).filter(|(member, _)| member.is_pending());
-            if pending.is_some() && claim.id != self.local_member.id {
-                let new = || Arc::new(Peer::new(claim.clone(), false));
-                peers.entry(claim.id).or_insert_with(new).set_provisional(false);
+            let is_pending =
+                membership.get(claim.id).is_some_and(|(member, _)| member.is_pending());
+            if is_pending && claim.id != self.local_member.id {
+                let create_peer = || Arc::new(Peer::new(claim.clone(), false));
+                let peer = peers.entry(claim.id).or_insert_with(create_peer);
+                // The node may have connected before its claim was known.
+                peer.set_provisional(false);
             }
         }
         self.replace(peers);
@@ -224,8 +237,10 @@ impl Cluster {
     fn replace(&self, peers: Peers) {
         let old = self.peers.swap(Arc::new(peers));
         let peers = self.peers.load();
-        for peer in old.values().filter(|peer| !peers.contains_key(&peer.id)) {
-            peer.retire();
+        for peer in old.values() {
+            if !peers.contains_key(&peer.id) {
+                peer.retire();
+            }
         }
         self.changed.notify_one();
         self.vitals_due.notify_one();
@@ -241,6 +256,7 @@ impl Cluster {
     pub(crate) fn add_provisional(&self, member: &Member) -> Arc<Peer> {
         let _lock = lock(&self.claims);
         let old = self.peers.load_full();
+        // Another connection may have added the peer since the caller has looked.
         if let Some(peer) = old.get(&member.id) {
             return Arc::clone(peer);
         }
@@ -258,11 +274,13 @@ impl Cluster {
         let _lock = lock(&self.claims);
         let old = self.peers.load_full();
         let stays = |peer: &Peer| !peer.is_provisional() || peer.id == leader;
+        // This runs every second, and each replacement wakes the task of the connections.
         if old.values().all(|peer| stays(peer)) {
             return;
         }
-        let peers = old.iter().filter(|(_, peer)| stays(peer));
-        self.replace(peers.map(|(&id, peer)| (id, Arc::clone(peer))).collect());
+        let mut peers = Peers::clone(&old);
+        peers.retain(|_, peer| stays(peer));
+        self.replace(peers);
     }
 
     /// Returns the name of a node for messages and logs.
@@ -270,20 +288,25 @@ impl Cluster {
         if id == self.local_member.id {
             return self.local_member.name.clone();
         }
-        match self.peers.load().get(&id) {
-            Some(peer) => peer.info().member.name,
-            None => self.membership().get(id).map_or(id.to_string(), |(it, _)| it.name.clone()),
+        // A peer reports its own name, which may be newer than that in the membership.
+        if let Some(peer) = self.peers.load().get(&id) {
+            return peer.info().member.name;
+        }
+        match self.membership().get(id) {
+            Some((member, _)) => member.name.clone(),
+            None => id.to_string(),
         }
     }
 
-    fn now(&self) -> Duration {
+    /// Returns the time since the replica has started.
+    fn uptime(&self) -> Duration {
         self.started.elapsed()
     }
 
     /// Returns whether the replica has run for longer than [`ALIVE`]. After that time, every running peer has
     /// sent a message.
     pub(crate) fn has_observed_peers(&self) -> bool {
-        self.now() > ALIVE
+        self.uptime() > ALIVE
     }
 
     /// Stores the time at which a message from the peer arrived.
@@ -306,86 +329,113 @@ impl Cluster {
         self.since_contact(peer).is_some_and(|since| since < ALIVE)
     }
 
-    /// Returns whether the node of a member might be running, in which case no other node may replace it. A member that this node has known
-    /// for less than [`ALIVE`] may not have connected yet.
+    /// Returns whether the node of a member might be running, in which case no other node may replace it.
     pub(crate) fn may_be_running(&self, id: NodeId) -> bool {
-        // `update` publishes the membership before the peers.
+        // `update` publishes the membership before the peers. Without the lock, a new member could seem to be no peer.
         let _lock = lock(&self.claims);
-        let may_run =
-            |peer: &Arc<Peer>| peer.known_since.elapsed() < ALIVE || self.has_recent_contact(peer);
+        if id == self.local_member.id {
+            return true;
+        }
+        let peers = self.peers();
         // A voter whose node has never started is not a peer.
-        id == self.local_member.id || self.peers().get(&id).is_some_and(may_run)
+        let Some(peer) = peers.get(&id) else { return false };
+        // A new peer may not have connected yet, so its silence proves nothing.
+        let is_new = peer.known_since.elapsed() < ALIVE;
+        is_new || self.has_recent_contact(peer)
     }
 
     /// Returns the peers that have reported a connection to the member `id`.
     pub(crate) fn connected_to(&self, id: NodeId) -> Vec<Arc<Peer>> {
-        let is_connected_to = |peer: &&Arc<Peer>| {
-            let received = peer.vitals().filter(|_| peer.id != id && self.is_alive(peer));
-            received.is_some_and(|vitals| vitals.sessions.iter().any(|(other, _)| *other == id))
-        };
-        self.peers.load().values().filter(is_connected_to).cloned().collect()
+        let mut connected = Vec::new();
+        for peer in self.peers.load().values() {
+            if peer.id == id || !self.is_alive(peer) {
+                continue;
+            }
+            let Some(vitals) = peer.vitals() else { continue };
+            if vitals.sessions.iter().any(|(other, _)| *other == id) {
+                connected.push(Arc::clone(peer));
+            }
+        }
+        connected
     }
 
     /// Returns the status message of this node for a peer.
     pub(crate) fn vitals_for(&self, peer: &Peer) -> Vitals {
-        let session = |peer: &Arc<Peer>| {
-            let session = peer.session().filter(|_| self.has_recent_contact(peer))?;
-            Some((peer.id, session))
-        };
-        let sessions = self.peers.load().values().filter_map(session).collect();
-        let received = peer.received_vitals();
-        let stamp = Stamp {
-            sent_us: micros(self.now()).max(1),
-            echo_us: received.as_ref().map_or(0, |received| received.vitals.stamp.sent_us),
-            held_us: received.map_or(0, |received| micros(received.at.elapsed())),
-        };
+        // From this list, the receiver learns whether it is connected to the same process of each node.
+        let mut sessions = Vec::new();
+        for other in self.peers.load().values() {
+            if let Some(session) = other.session()
+                && self.has_recent_contact(other)
+            {
+                sessions.push((other.id, session));
+            }
+        }
+        let stamp = self.stamp_for(peer);
         let leads = self.leader() == Some(self.local_member.id);
         Vitals { leads, stamp, sessions, ..lock(&self.vitals).clone() }
     }
 
+    /// Returns the timestamps from which a peer computes the round trip.
+    fn stamp_for(&self, peer: &Peer) -> Stamp {
+        let received = peer.received_vitals();
+        // The peer echoes this time, and an echo of 0 means that no message has arrived.
+        let sent_us = micros(self.uptime()).max(1);
+        let Some(received) = received else { return Stamp { sent_us, echo_us: 0, held_us: 0 } };
+        Stamp {
+            sent_us,
+            echo_us: received.vitals.stamp.sent_us,
+            held_us: micros(received.at.elapsed()),
+        }
+    }
+
     /// Stores the status message of a peer.
     pub(crate) fn receive_vitals(&self, peer: &Peer, vitals: Vitals) {
-        if let Some(round_trip_us) = vitals.stamp.round_trip_us(micros(self.now())) {
+        if let Some(round_trip_us) = vitals.stamp.round_trip_us(micros(self.uptime())) {
             peer.set_round_trip_us(round_trip_us);
         }
+        // A false log position would exclude a healthy member, so only those from the leader count (decision 004).
         if self.leader() == Some(peer.id) {
             let membership = self.membership();
             lock(&self.vitals).marks.learn(&vitals.marks, &membership);
         }
         peer.set_vitals(vitals);
-        for peer in self.peers.load().values() {
-            peer.close_sessions(|session| self.find_conflicting_peer(peer.id, session).is_some());
+        // The message can reveal that any other peer runs twice, and that this node is connected to the wrong process.
+        for other in self.peers.load().values() {
+            other.close_sessions(|session| self.find_conflicting_peer(other.id, session).is_some());
         }
     }
+}
 
-    /// Detects two processes with the same node id. Returns a peer that is connected to another process of
-    /// node `id` than `session`, if that process takes precedence. The process that is connected to the
-    /// leader takes precedence. Without a leader, it is the process with the higher session number, so that
-    /// all nodes decide alike.
-    ///
-    /// A faulty peer may report a false session number. Then the process `session` usually has a connection
-    /// from this peer, which shows that the report is false.
-    pub(crate) fn find_conflicting_peer(&self, id: NodeId, session: u64) -> Option<NodeId> {
-        let leader = self.leader();
-        if leader == Some(self.local_member.id) {
-            return None;
-        }
-        let peers = self.peers.load();
-        let named = peers.get(&id);
-        let conflicts = |peer: &&Arc<Peer>| {
-            let vitals = peer.recent_vitals().filter(|_| peer.id != id && self.is_alive(peer));
-            let Some(vitals) = vitals else { return false };
-            let other = vitals.sessions.iter().find(|(of, _)| *of == id).map(|(_, other)| *other);
-            other.is_some_and(|other| match leader {
-                Some(leader) => leader == peer.id && vitals.leads && other != session,
-                None => {
-                    other > session
-                        && named.is_some_and(|named| named.lacks_connection_from(peer.id, session))
-                }
-            })
-        };
-        peers.values().find(conflicts).map(|peer| peer.id)
+/// Updates a peer that stays when the membership changes from `previous` to `next`. `member` is its new description.
+fn update_peer(peer: &Peer, member: &Member, previous: &Membership, next: &Membership) {
+    let previous_entry = previous.get(member.id).map(|(entry, _)| entry);
+    let has_changed = previous_entry != Some(member);
+    // A connected peer has sent its current name and addresses, which may be newer than those in the membership.
+    if has_changed && !peer.is_connected() {
+        peer.set_member(member);
+    } else if let Some(address) = find_assigned_address(&peer.info().member, previous, next) {
+        peer.set_peer_address(address);
     }
+    peer.set_provisional(false);
+}
+
+/// Returns the address that an administrator has given a running node with the change from `previous` to `next`.
+/// `announced` is what the node itself has announced.
+fn find_assigned_address(
+    announced: &Member,
+    previous: &Membership,
+    next: &Membership,
+) -> Option<String> {
+    let (before, _) = previous.get(announced.id)?;
+    let (after, _) = next.get(announced.id)?;
+    // If the membership did not have the announced address yet, it may only be catching up with the node.
+    if before.is_pending() || before.peer_address != announced.peer_address {
+        return None;
+    }
+    if after.peer_address == announced.peer_address {
+        return None;
+    }
+    Some(after.peer_address.clone())
 }
 
 fn micros(duration: Duration) -> u64 {

@@ -16,6 +16,9 @@ pub(crate) const REPORT_TAG: u8 = 0xf1;
 
 const VERSION: u8 = 1;
 
+/// Size of an encoded obstacle with an empty detail.
+const OBSTACLE_BYTES_MIN: usize = 13;
+
 /// Maximum length of a description, which can contain text of another node.
 const DETAIL_CHARS_MAX: usize = 500;
 
@@ -41,7 +44,7 @@ pub(crate) enum Cause {
     Lagging = 10,
 }
 
-/// Each cause with its name in the API.
+/// Each cause with its name in the API. The position of a cause is its number.
 const CODES: [(Cause, &str); 11] = [
     (Cause::Unreachable, "unreachable"),
     (Cause::NoData, "no_data"),
@@ -57,9 +60,18 @@ const CODES: [(Cause, &str); 11] = [
 ];
 
 impl Cause {
+    fn from_number(number: u8) -> Self {
+        match CODES.get(usize::from(number)) {
+            Some(&(cause, _)) => cause,
+            // A newer version of Remex may know more causes. The hint for this one fits them all: read the log.
+            None => Self::Refused,
+        }
+    }
+
     /// Returns the name of the cause in the API.
     pub(crate) fn code(self) -> &'static str {
-        CODES[self as usize].1
+        let (_, code) = CODES[self as usize];
+        code
     }
 
     /// Returns whether the disk of the member needs the attention of the operator.
@@ -98,6 +110,7 @@ pub(crate) struct Obstacle {
 }
 
 impl Obstacle {
+    /// Creates an obstacle, and truncates its detail to [`DETAIL_CHARS_MAX`].
     pub(crate) fn new(cause: Cause, detail: impl AsRef<str>) -> Self {
         Self { cause, detail: detail.as_ref().chars().take(DETAIL_CHARS_MAX).collect() }
     }
@@ -111,6 +124,7 @@ impl Obstacle {
 /// The obstacles that a node knows. The leader reports those of all members, another node only its own.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Report {
+    /// Whether the sender is the leader. A member without an obstacle in such a report can take entries.
     pub(crate) leads: bool,
     /// Whether large deletes should wait for a flush of this node.
     pub(crate) is_crowded: bool,
@@ -136,13 +150,13 @@ impl Report {
         let mut decoder = Decoder::new(payload);
         decoder.version("report", &[REPORT_TAG])?;
         decoder.version("version of report", &[VERSION])?;
-        let (leads, is_crowded) = (decoder.bool("leads")?, decoder.bool("is crowded")?);
-        let obstacles = decoder.list(13, "number of obstacles", |decoder| {
+        let leads = decoder.bool("leads")?;
+        let is_crowded = decoder.bool("is crowded")?;
+        let obstacles = decoder.list(OBSTACLE_BYTES_MIN, "number of obstacles", |decoder| {
             let id = NodeId(decoder.u64("member")?);
-            // A newer version of Remex may know more causes.
-            let known = CODES.get(usize::from(decoder.u8("cause")?));
-            let cause = known.map_or(Cause::Refused, |(cause, _)| *cause);
-            Ok((id, Obstacle::new(cause, decoder.text("detail")?)))
+            let cause = Cause::from_number(decoder.u8("cause")?);
+            let detail = decoder.text("detail")?;
+            Ok((id, Obstacle::new(cause, detail)))
         })?;
         decoder.finish()?;
         Ok(Self { leads, is_crowded, obstacles })

@@ -1,4 +1,9 @@
 //! One peer: its address, its last status message, and the connections to it.
+//!
+//! Two nodes have two connections: each sends its messages over the one that it has opened. Tasks own the sockets,
+//! so a [`Peer`] only has a signal for each connection, which tells the task to close it.
+//!
+//! The driver thread, these tasks and requests all use a peer at once, so each field has its own lock.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -28,13 +33,14 @@ pub(crate) struct Peer {
     pub(super) known_since: Instant,
     /// Time at which the last message from the peer arrived.
     pub(super) contact: Mutex<Option<Instant>>,
-    /// The connection that the peer opened, and the connection that this node opened (see [`Direction`]).
-    connections: [Mutex<Option<Connection>>; 2],
+    inbound: Mutex<Option<Connection>>,
+    outbound: Mutex<Option<Connection>>,
+    /// The last status message of the peer.
     received: Mutex<Option<ReceivedVitals>>,
     /// The last readings of the peer's clocks.
     pub(super) clock: Mutex<Option<Clocks>>,
-    /// The last report of the peer, and the time of its arrival.
-    report: Mutex<Option<(Arc<Report>, Instant)>>,
+    /// The last report of the peer about obstacles.
+    report: Mutex<Option<ReceivedReport>>,
     /// Why the node that responds at the address of the peer takes no connection of this node.
     refusal: Mutex<Option<Obstacle>>,
     /// Signals that the peer has connected to this node, and so has sent its current address.
@@ -49,16 +55,22 @@ pub(crate) struct Peer {
 #[derive(Clone, Debug)]
 pub(crate) struct PeerInfo {
     pub(crate) member: Member,
+    /// The release of its program. This and the following fields are unknown until its first [`Handshake`].
     pub(crate) version: Option<String>,
+    /// The cluster versions that its program supports.
     pub(crate) supports: Option<SupportedVersions>,
+    /// Whether it can decode a [`Report`].
     pub(crate) reads_reports: bool,
+    /// Whether it responds to the requests of `remex doctor` for a report.
     pub(crate) is_observable: bool,
     pub(crate) program_commit: Option<String>,
 }
 
 #[derive(Clone, Debug)]
 struct Connection {
+    /// Identifies the process at the other end.
     session: u64,
+    /// Tells the task of the connection to close it. It also identifies the connection.
     close_signal: Arc<Notify>,
 }
 
@@ -70,10 +82,18 @@ pub(crate) struct ReceivedVitals {
     pub(crate) at: Instant,
 }
 
+#[derive(Debug)]
+struct ReceivedReport {
+    report: Arc<Report>,
+    at: Instant,
+}
+
 /// Tells which node opened a connection.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Direction {
+    /// The peer opened it, and this node receives messages from it.
     Inbound,
+    /// This node opened it, and sends messages over it.
     Outbound,
 }
 
@@ -93,7 +113,8 @@ impl Peer {
             is_retired: AtomicBool::new(false),
             known_since: Instant::now(),
             contact: Mutex::new(None),
-            connections: Default::default(),
+            inbound: Mutex::new(None),
+            outbound: Mutex::new(None),
             received: Mutex::new(None),
             clock: Mutex::new(None),
             report: Mutex::new(None),
@@ -106,7 +127,10 @@ impl Peer {
     }
 
     fn connection(&self, side: Direction) -> MutexGuard<'_, Option<Connection>> {
-        lock(&self.connections[side as usize])
+        match side {
+            Direction::Inbound => lock(&self.inbound),
+            Direction::Outbound => lock(&self.outbound),
+        }
     }
 
     /// Stores a new connection and closes the previous one of the same direction. The caller must close the
@@ -137,11 +161,13 @@ impl Peer {
         self.close_sessions(|_| true);
     }
 
-    /// Closes the connections to the processes of this peer for which `of` returns true.
-    pub(crate) fn close_sessions(&self, of: impl Fn(u64) -> bool) {
+    /// Closes the connections to the processes of this peer for which `should_close` returns true.
+    pub(crate) fn close_sessions(&self, should_close: impl Fn(u64) -> bool) {
         for side in [Direction::Inbound, Direction::Outbound] {
+            // The copy releases the lock, because `should_close` may look at the connections of any peer.
             let connection = self.connection(side).clone();
-            if let Some(connection) = connection.filter(|connection| of(connection.session)) {
+            let Some(connection) = connection else { continue };
+            if should_close(connection.session) {
                 connection.close_signal.notify_one();
             }
         }
@@ -173,11 +199,14 @@ impl Peer {
 
     /// Returns the last report of the peer, if it is recent.
     pub(super) fn recent_report(&self) -> Option<Arc<Report>> {
-        lock(&self.report).clone().filter(|(_, at)| at.elapsed() < ALIVE).map(|(report, _)| report)
+        match &*lock(&self.report) {
+            Some(received) if received.at.elapsed() < ALIVE => Some(Arc::clone(&received.report)),
+            _ => None,
+        }
     }
 
     pub(super) fn set_report(&self, report: Report) {
-        *lock(&self.report) = Some((Arc::new(report), Instant::now()));
+        *lock(&self.report) = Some(ReceivedReport { report: Arc::new(report), at: Instant::now() });
     }
 
     /// Returns whether the peer is missing in the applied membership.
@@ -218,23 +247,28 @@ impl Peer {
     }
 
     pub(crate) fn set_vitals(&self, vitals: Vitals) {
-        let (session, vitals) = (self.session(), Arc::new(vitals));
+        let session = self.session();
+        let vitals = Arc::new(vitals);
         *lock(&self.received) = Some(ReceivedVitals { session, vitals, at: Instant::now() });
     }
 
     /// Returns the last status message of the peer, if it is recent.
     pub(super) fn recent_vitals(&self) -> Option<Arc<Vitals>> {
-        let received = self.received_vitals().filter(|received| received.at.elapsed() < ALIVE);
-        received.map(|received| received.vitals)
+        match self.received_vitals() {
+            Some(received) if received.at.elapsed() < ALIVE => Some(received.vitals),
+            _ => None,
+        }
     }
 
     /// Returns whether the process `session` of this peer has recently reported that node `id` has no
     /// connection to it.
     pub(super) fn lacks_connection_from(&self, id: NodeId, session: u64) -> bool {
-        let received = self.received_vitals().filter(|received| received.session == Some(session));
-        received.is_some_and(|ReceivedVitals { vitals, at, .. }| {
-            at.elapsed() < ALIVE && vitals.sessions.iter().all(|(other, _)| *other != id)
-        })
+        let Some(received) = self.received_vitals() else { return false };
+        // An old message, or one from another process, says nothing about the connections of this process.
+        if received.session != Some(session) || received.at.elapsed() >= ALIVE {
+            return false;
+        }
+        received.vitals.sessions.iter().all(|(connected, _)| *connected != id)
     }
 
     /// Returns the last status message of the peer.
@@ -246,6 +280,7 @@ impl Peer {
     pub(crate) fn round_trip_us(&self) -> Option<u64> {
         self.round_trip_us.load(Ordering::Relaxed).checked_sub(1)
     }
+
     pub(crate) fn set_round_trip_us(&self, round_trip_us: u64) {
         self.measurements.round_trips.record(Duration::from_micros(round_trip_us));
         self.round_trip_us.store(round_trip_us.saturating_add(1), Ordering::Relaxed);

@@ -22,15 +22,19 @@ const QUEUE_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 #[derive(Debug, Default)]
 struct SendState {
+    /// `None` while the peer is not connected.
     stream: Option<Arc<TcpStream>>,
+    /// `None` without TLS.
     encryptor: Option<Encryptor>,
     /// Bytes for the socket. With TLS, they are already encrypted.
     queue: BytesMut,
 }
 
+/// The sending side of the connection to one peer. It outlives the connections, and never blocks its caller.
 #[derive(Debug, Default)]
 pub(crate) struct PeerSender {
     state: Mutex<SendState>,
+    /// Wakes the task of the connection when the queue has got bytes.
     queued: Notify,
     failures: AtomicU64,
     /// Size of the sent frames before encryption.
@@ -40,29 +44,34 @@ pub(crate) struct PeerSender {
 impl PeerSender {
     /// Sends complete frames. Drops them if the peer is not connected or the queue is full.
     pub(crate) fn send(&self, frames: &[u8]) {
+        // One lock covers encryption and writing, because TLS records must arrive in the order of their encryption.
         let mut state = lock(&self.state);
         let Some(stream) = state.stream.clone() else { return };
-        // Frames are dropped only here. The peer needs every TLS record, and the rest of a partly sent frame.
+        // Frames are dropped only here, because the peer needs every TLS record, and the rest of a partly sent frame.
+        // An empty queue accepts any size, so that no message is too large to be sent at all.
         if !state.queue.is_empty() && state.queue.len() + frames.len() > QUEUE_BYTES_MAX {
-            return self.record_failure();
+            self.record_failure();
+            return;
         }
-        let Ok(records) = state.encryptor.as_mut().map(|it| it.encrypt(frames)).transpose() else {
-            // The peer closes the silent connection.
-            return self.record_failure();
-        };
+        let records;
+        let mut unsent = frames;
+        if let Some(encryptor) = &mut state.encryptor {
+            let Ok(encrypted) = encryptor.encrypt(frames) else {
+                // The peer closes the silent connection.
+                self.record_failure();
+                return;
+            };
+            records = encrypted;
+            unsent = &records;
+        }
         self.sent_bytes.add_bytes(frames.len());
-        let mut frames = records.as_deref().unwrap_or(frames);
+        // New bytes must not overtake those in the queue.
         if state.queue.is_empty() {
-            while !frames.is_empty() {
-                match stream.try_write(frames) {
-                    Ok(written) => frames = &frames[written..],
-                    // The socket is full or broken. The task of the connection handles both cases.
-                    Err(_) => break,
-                }
-            }
+            unsent = write_without_waiting(&stream, unsent);
         }
-        if !frames.is_empty() {
-            state.queue.extend_from_slice(frames);
+        if !unsent.is_empty() {
+            state.queue.extend_from_slice(unsent);
+            // The task that wakes up needs this lock at once.
             drop(state);
             self.queued.notify_one();
         }
@@ -96,25 +105,39 @@ impl PeerSender {
 
     /// Sends the queue to the peer until it is empty.
     pub(crate) async fn flush(&self, stream: &TcpStream) -> io::Result<()> {
-        loop {
-            {
-                let mut state = lock(&self.state);
-                loop {
-                    if state.queue.is_empty() {
-                        // The queue for a peer that has lagged once would otherwise keep its largest size.
-                        state.queue = BytesMut::new();
-                        return Ok(());
-                    }
-                    match stream.try_write(&state.queue) {
-                        Ok(written) => state.queue.advance(written),
-                        Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
-                        Err(error) => return Err(error),
-                    }
-                }
-            }
+        // The lock is free during the wait, so that `send` never waits for a slow peer.
+        while !self.try_flush(stream)? {
             stream.writable().await?;
         }
+        Ok(())
     }
+
+    /// Writes as much of the queue as the socket takes now. Returns whether that was all.
+    fn try_flush(&self, stream: &TcpStream) -> io::Result<bool> {
+        let mut state = lock(&self.state);
+        while !state.queue.is_empty() {
+            match stream.try_write(&state.queue) {
+                Ok(written) => state.queue.advance(written),
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(false),
+                Err(error) => return Err(error),
+            }
+        }
+        // The queue for a peer that has lagged once would otherwise keep its largest size.
+        state.queue = BytesMut::new();
+        Ok(true)
+    }
+}
+
+/// Writes as many bytes as the socket takes now, and returns the rest.
+fn write_without_waiting<'a>(stream: &TcpStream, mut bytes: &'a [u8]) -> &'a [u8] {
+    while !bytes.is_empty() {
+        match stream.try_write(bytes) {
+            Ok(written) => bytes = &bytes[written..],
+            // The socket is full or broken. The task of the connection handles both cases.
+            Err(_) => break,
+        }
+    }
+    bytes
 }
 
 #[cfg(test)]

@@ -28,6 +28,9 @@ const EXTENSION_INTERVAL: Duration = Duration::from_secs(20);
 /// A step with several revisions, or with keys of a copy, ends at this size.
 pub(super) const STEP_BYTES: usize = 512 * 1024;
 
+/// Maximum size of an encoded lease.
+const LEASE_BYTES_MAX: usize = 32;
+
 /// Size of the fields of a request apart from its changes.
 const REQUEST_FIELDS_BYTES: usize = 64;
 
@@ -246,9 +249,7 @@ impl Target {
         leases: &[(i64, i64)],
         hold_s: Option<i64>,
     ) -> Result<(), Error> {
-        // A lease has at most 32 bytes.
-        for part in leases.chunks((self.step_bytes() / 32).clamp(1, Import::ITEMS_MAX)) {
-            let leases = encode_leases(part, hold_s);
+        for leases in encode_lease_steps(leases, hold_s, self.step_bytes()) {
             self.write(ImportRequest { leases, ..ImportRequest::default() }).await?;
         }
         Ok(())
@@ -276,8 +277,18 @@ impl Target {
     }
 }
 
-/// Encodes leases, each with its time to live in seconds. They end `hold_s` after that time, or without it at once.
-pub(super) fn encode_leases(leases: &[(i64, i64)], hold_s: Option<i64>) -> Bytes {
+/// Encodes leases, each with its time to live in seconds, in parts that each fit into one step of `step_bytes`. They end
+/// `hold_s` after that time, or without it at once.
+pub(super) fn encode_lease_steps(
+    leases: &[(i64, i64)],
+    hold_s: Option<i64>,
+    step_bytes: usize,
+) -> impl Iterator<Item = Bytes> {
+    let leases_per_step = (step_bytes / LEASE_BYTES_MAX).clamp(1, Import::ITEMS_MAX);
+    leases.chunks(leases_per_step).map(move |part| encode_leases(part, hold_s))
+}
+
+fn encode_leases(leases: &[(i64, i64)], hold_s: Option<i64>) -> Bytes {
     let encoded = leases.iter().flat_map(|&(id, ttl)| {
         let granted_ttl = ttl.max(TTL_MIN_S);
         let ttl = hold_s.map_or(0, |hold_s| granted_ttl.saturating_add(hold_s));

@@ -5,12 +5,11 @@ use std::pin::pin;
 use std::time::Duration;
 
 use bytes::Bytes;
-use remex_model::Import;
 use remex_model::mirror::{MirrorWrite, StepKind};
 use tokio::time::{Instant, sleep_until};
 
 use crate::import::link::Link;
-use crate::import::target::{Changes, STEP_BYTES, encode_leases};
+use crate::import::target::{Changes, STEP_BYTES, encode_lease_steps};
 use crate::import::{Error, Progress};
 use crate::proto::method::{MIRROR, MIRROR_KEYS};
 use crate::proto::{
@@ -171,9 +170,8 @@ impl<'a> Store<'a> {
         leases: &[(i64, i64)],
         hold_s: Option<i64>,
     ) -> Result<(), Error> {
-        // A lease has at most 32 bytes.
-        for part in leases.chunks((self.step_bytes() / 32).clamp(1, Import::ITEMS_MAX)) {
-            let step = MirrorStep { leases: encode_leases(part, hold_s), ..MirrorStep::default() };
+        for leases in encode_lease_steps(leases, hold_s, self.step_bytes()) {
+            let step = MirrorStep { leases, ..MirrorStep::default() };
             self.write(MirrorRequest { step: Some(step), ..MirrorRequest::default() }).await?;
         }
         Ok(())

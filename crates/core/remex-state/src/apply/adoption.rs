@@ -1,7 +1,10 @@
 //! Builds the first state of a cluster from the data of another store, without log entries.
 //!
-//! Each member builds its own copy, at its own time and in its own steps. So nothing that is replicated may depend on
-//! either: the time stays 0, which means "unknown", and [`State::found`] sets all tables except the keys.
+//! The caller passes the keys to [`State::load`] in any number of steps, and then calls [`State::found`] once, which
+//! founds the cluster: it sets all other tables, and the log position at which Raft begins.
+//!
+//! Each member builds its own copy, at its own time and in its own steps, and all copies must be equal. So nothing that
+//! is replicated may depend on the time or the steps. In particular, loaded keys have the time 0, which means "unknown".
 
 use std::sync::Arc;
 
@@ -17,6 +20,7 @@ use crate::error::Fatal;
 use crate::options::Retention;
 use crate::read::Change;
 use crate::state::State;
+use crate::tables::digest::Digest;
 
 /// What the first state of a cluster has apart from its keys. All members use the same values.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -33,7 +37,7 @@ pub struct FirstTables {
     pub compacted: Option<Revision>,
     /// The settings that differ from their defaults.
     pub settings: Vec<SettingChange>,
-    /// A step that has only leases.
+    /// The leases, as a step of an import that has no keys.
     pub leases: Import,
     /// The users and roles.
     pub rules: Rules,
@@ -47,26 +51,30 @@ impl<E: Engine> State<E> {
     /// # Errors
     /// Returns an error if the engine fails.
     pub fn load(&mut self, step: &Import) -> Result<Vec<Change>, Fatal> {
-        // The version decides how the engine stores large values.
-        Arc::make_mut(&mut self.tables.meta.membership)
-            .raise_version(SupportedVersions::OWN.newest);
+        // The cluster version decides how the engine stores large values, so it must be final before the first flush.
+        let membership = Arc::make_mut(&mut self.tables.meta.membership);
+        membership.raise_version(SupportedVersions::OWN.newest);
         // The write buffer normally counts keys and values with their log entry, but these changes have no entry.
         for change in &step.changes {
-            let value_bytes = change.record.as_ref().map_or(0, |record| record.value.bytes.len());
-            self.layers.active.bytes += change.key.as_bytes().len() + value_bytes;
+            self.layers.active.bytes += change.key.as_bytes().len();
+            if let Some(record) = &change.record {
+                self.layers.active.bytes += record.value.bytes.len();
+            }
         }
         let mut changes = Vec::new();
         import::write_keys(self, step, &mut changes)?;
-        // `found` stamps all these revisions at once.
+        // A stamp has the time and the user of a range of revisions. These ranges would depend on the steps, so
+        // `found` stamps all revisions at once.
         self.layers.active.stamps.clear();
         self.tables.stamps.last = None;
+        // This usually follows each log entry. Without it, the history would exceed its size limit.
         self.tables.expire_history();
         Ok(changes)
     }
 
     /// Replaces the state hash of a state that is being loaded. The next flush stores it together with the keys.
     pub fn set_hash(&mut self, hash: u64) {
-        self.tables.meta.digest.0 = hash;
+        self.tables.meta.digest = Digest(hash);
     }
 
     /// Turns loaded keys into the first state of a cluster. Modifies only memory, and must be called only once.
@@ -76,6 +84,7 @@ impl<E: Engine> State<E> {
     pub fn found(&mut self, first: FirstTables) -> Result<(), Error> {
         let State { tables, layers, .. } = self;
         let meta = &mut tables.meta;
+        // The state looks like a snapshot at this entry, so the log can begin after it.
         meta.applied = first.index;
         meta.term = first.term;
         meta.digest.membership(&first.membership);
@@ -88,7 +97,8 @@ impl<E: Engine> State<E> {
         if let Some(revision) = first.compacted {
             tables.maintenance.apply(MaintenanceWrite::Compact(revision), meta)?;
         }
-        // The age of the adopted history is unknown, so it begins now.
+        // The age of the adopted history is unknown, so it begins now. The marks of the history have the time 0, and a
+        // retention without an age moves them to the present without aging them.
         let ageless = Retention { history_age_ms: 0, ..Retention::UNLIMITED };
         meta.history.adapt_marks(0, first.time_ms, &ageless);
         meta.time_ms = first.time_ms;

@@ -1,4 +1,7 @@
 //! [`Description`]: the name and the URLs of a member of etcd.
+//!
+//! They come from two sources. The peer URLs are set when the member is added, and the member itself publishes its name
+//! and its client URLs at each start. etcd stores both as JSON, in its database, its log and its snapshots.
 
 use remex_input::address::Address;
 use remex_model::{Member, NodeId};
@@ -23,29 +26,37 @@ pub(super) struct Published {
 impl Description {
     /// Reads the JSON of a member, which may have only some of the fields.
     pub(super) fn of(member: &Value) -> Self {
-        let read_urls = |field: &str| {
-            let urls = member[field].as_array().into_iter().flatten();
-            urls.filter_map(Value::as_str).map(str::to_owned).collect()
-        };
         let name = member["name"].as_str().unwrap_or_default().to_owned();
-        let published = Published { name, client_urls: read_urls("clientURLs") };
-        Self { peer_urls: read_urls("peerURLs"), published }
+        let client_urls = read_urls(&member["clientURLs"]);
+        let peer_urls = read_urls(&member["peerURLs"]);
+        Self { peer_urls, published: Published { name, client_urls } }
     }
 
-    /// Returns `None` if the member has no peer URL that Remex can use.
+    /// Returns this member in the form of Remex, or `None` if it has no peer URL that Remex can use.
     pub(super) fn convert(&self, id: u64) -> Option<Member> {
-        let Address { host, port, .. } = Address::parse(self.peer_urls.first()?).ok()?;
+        // A member of Remex has only one address of each kind.
+        let peer_url = self.peer_urls.first()?;
+        let client_url = self.published.client_urls.first().cloned().unwrap_or_default();
+        let Ok(Address { host, port: Some(port), .. }) = Address::parse(peer_url) else {
+            return None;
+        };
         Some(Member {
             id: NodeId(id),
             name: self.published.name.clone(),
-            peer_address: format!("{host}:{}", port?),
-            client_url: self.published.client_urls.first().cloned().unwrap_or_default(),
+            peer_address: format!("{host}:{port}"),
+            client_url,
             ..Member::default()
         })
     }
 }
 
-/// Parses the id of a member in a path of the API v2.
+/// Returns the strings in a JSON array. A missing field has none.
+fn read_urls(field: &Value) -> Vec<String> {
+    let Some(urls) = field.as_array() else { return Vec::new() };
+    urls.iter().filter_map(Value::as_str).map(str::to_owned).collect()
+}
+
+/// Parses the id of a member in a path of etcd's old API v2, such as `/0/members/8e9e05c52164694d`.
 pub(super) fn parse_id(name: &str) -> Option<u64> {
     u64::from_str_radix(name, 16).ok()
 }

@@ -1,12 +1,12 @@
 //! Reads the write-ahead log of etcd, which has the same format from release 3.4 to 3.6.
 //!
-//! ```text
-//! file:   SEQUENCE-INDEX.wal, with frames up to a length of 0
-//! frame:  u56 length of the record, u8 0x80 + length of the padding (little-endian), record, padding to 8 bytes
-//! record: kind, CRC-32C of the data of all records so far, data
-//! ```
+//! The log is a sequence of records, in files with the names `SEQUENCE-INDEX.wal`. The module `frame` reads one record,
+//! and this one finds out what they mean together. etcd only appends to the files, so:
 //!
-//! An entry replaces all entries from its index on. Only the last write may be incomplete, and any other damage is an error.
+//! - A Raft entry replaces all earlier records of entries from its index on, as after the election of a new leader.
+//! - A snapshot from the leader replaces all entries.
+//!
+//! Only the last write may be incomplete, and any other damage is an error.
 #![warn(clippy::indexing_slicing)]
 
 use std::cmp::Reverse;
@@ -18,10 +18,12 @@ use std::path::Path;
 use bytes::Bytes;
 use prost::Message;
 
+use super::frame::{Frame, Record, is_blank, is_interrupted};
 use super::publication::{Publication, writes_old_key};
 use super::{in_file, open_file};
 use crate::import::bolt::{damaged, decode};
 
+// The kinds of records.
 pub(super) const METADATA: i64 = 1;
 pub(super) const ENTRY: i64 = 2;
 const STATE: i64 = 3;
@@ -31,36 +33,13 @@ pub(super) const SNAPSHOT: i64 = 5;
 /// The kind of an entry that changes the membership.
 pub(super) const MEMBERSHIP_CHANGE: i32 = 1;
 
-/// A disk writes this many bytes atomically.
-const SECTOR_BYTES: usize = 512;
-
-const HEADER_BYTES: usize = 8;
-
-/// Maximum size of a record without its data.
-const FIELDS_BYTES_MAX: usize = 14;
-
 /// etcd begins a new file after the write that exceeds 64 MB.
 const FILE_BYTES_MAX: u64 = 1 << 30;
 
 /// Maximum memory for the records that are kept.
 const KEPT_BYTES_MAX: usize = 1 << 30;
 
-#[derive(Clone, Message)]
-pub(super) struct Record {
-    #[prost(int64, tag = 1)]
-    pub(super) kind: i64,
-    #[prost(uint32, tag = 2)]
-    pub(super) checksum: u32,
-    #[prost(bytes = "bytes", tag = 3)]
-    pub(super) data: Bytes,
-}
-
-impl Record {
-    fn continues(&self, checksum: u32) -> bool {
-        crc32c::crc32c_append(checksum, &self.data) == self.checksum
-    }
-}
-
+/// The ids of the member that has written the log, and of its cluster.
 #[derive(Clone, Message)]
 pub(super) struct Owner {
     #[prost(uint64, tag = 1)]
@@ -69,12 +48,14 @@ pub(super) struct Owner {
     pub(super) cluster: u64,
 }
 
+/// The state that Raft stores beside the entries. Its vote and its commit index are not needed here.
 #[derive(Clone, Message)]
 struct HardState {
     #[prost(uint64, tag = 1)]
     term: u64,
 }
 
+/// An entry of the Raft log.
 #[derive(Clone, Message)]
 pub(super) struct Entry {
     #[prost(int32, tag = 1)]
@@ -102,14 +83,21 @@ pub(super) struct SnapshotMark {
     pub(super) term: u64,
 }
 
+/// The term and the index of an entry. As in Raft, the term counts first in a comparison.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Position {
+    pub(super) term: u64,
+    pub(super) index: u64,
+}
+
 /// The parts of a log that the database lacks.
 #[derive(Debug, Default)]
 pub(super) struct Log {
     pub(super) owner: Owner,
     /// The highest term that the member has seen.
     pub(super) term: u64,
-    /// The term and the index of the last entry.
-    pub(super) last: (u64, u64),
+    /// The last entry.
+    pub(super) last: Position,
     /// The index of the last entry that the database has.
     pub(super) applied: u64,
     /// The entries from `applied` on, and all earlier ones that concern the members.
@@ -119,20 +107,30 @@ pub(super) struct Log {
     snapshots: Vec<SnapshotMark>,
     /// The files have every entry after this index.
     complete_after: u64,
+    /// The checksum of the last record so far.
     checksum: Option<u32>,
+    /// The memory for all records that were kept.
     kept_bytes: usize,
 }
 
 impl Log {
+    /// Reads all files of the log. `applied` is the index of the last entry that the database has.
     pub(super) fn read(folder: &Path, applied: u64) -> io::Result<Self> {
-        let listed = fs::read_dir(folder).map_err(in_file(folder))?;
-        let mut paths = listed.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
-        paths.retain(|path| path.extension() == Some(OsStr::new("wal")));
+        let mut paths = Vec::new();
+        for listed in fs::read_dir(folder).map_err(in_file(folder))? {
+            let path = listed?.path();
+            if path.extension() == Some(OsStr::new("wal")) {
+                paths.push(path);
+            }
+        }
+        // The names begin with a sequence number of fixed width.
         paths.sort_unstable();
         let mut log = Self { applied, ..Self::default() };
         for path in &paths {
-            log.read_file(path, Some(path) == paths.last()).map_err(in_file(path))?;
+            let is_last = Some(path) == paths.last();
+            log.read_file(path, is_last).map_err(in_file(path))?;
         }
+        // Each file names its owner in one of its first records.
         if log.owner.member == 0 || log.owner.cluster == 0 {
             return Err(in_file(folder)(damaged("it has no log of etcd")));
         }
@@ -150,26 +148,40 @@ impl Log {
     fn read_file(&mut self, path: &Path, is_last: bool) -> io::Result<()> {
         let bytes = read_bytes(path)?;
         let mut offset = 0;
-        while let Some((record, next)) = self.read_next(&bytes, offset) {
+        while let Some(Frame { record, end }) = self.read_next(&bytes, offset) {
             self.add(&record)?;
-            (self.checksum, offset) = (Some(record.checksum), next);
+            self.checksum = Some(record.checksum);
+            offset = end;
         }
-        // If a file ends too early, the checksum at the start of the next one does not match.
+        // This is the normal end. If a file ends too early, the checksum at the start of the next one does not match.
         let rest = bytes.get(offset..).unwrap_or_default();
-        if is_blank(rest) || is_last && is_incomplete(rest, offset) {
+        if is_blank(rest) {
             return Ok(());
         }
-        // A running etcd can overtake the reader, which then sees data after a blank record. That record is complete by now.
-        if is_last && self.read_next(&read_bytes(path)?, offset).is_some() {
-            return Ok(());
+        // etcd completes a file before it begins the next one, so only the last file can end in another way.
+        if is_last {
+            if is_interrupted(rest, offset) {
+                return Ok(());
+            }
+            // A running etcd can overtake the reader, which then sees data after a blank record. If that was the
+            // cause, the record is complete by now.
+            let current_bytes = read_bytes(path)?;
+            if self.read_next(&current_bytes, offset).is_some() {
+                return Ok(());
+            }
         }
         Err(damaged(format!("the record at byte {offset} is damaged")))
     }
 
-    /// Returns the record at an offset if it continues this log, and the offset of the next one.
-    fn read_next(&self, file: &[u8], offset: usize) -> Option<(Record, usize)> {
-        let (record, next) = read_frame(file, offset)?;
-        record.continues(self.checksum.unwrap_or(record.checksum)).then_some((record, next))
+    /// Returns the frame at an offset, if its record continues this log.
+    fn read_next(&self, file: &[u8], offset: usize) -> Option<Frame> {
+        let frame = Frame::read(file, offset)?;
+        // etcd deletes old files. So the first record of a file has no data, and only repeats the checksum so far.
+        let previous_checksum = self.checksum.unwrap_or(frame.record.checksum);
+        if !frame.record.continues(previous_checksum) {
+            return None;
+        }
+        Some(frame)
     }
 
     fn add(&mut self, record: &Record) -> io::Result<()> {
@@ -177,91 +189,64 @@ impl Log {
             METADATA => self.owner = decode(&record.data)?,
             STATE => self.term = decode::<HardState>(&record.data)?.term,
             CHECKSUM => {}
-            ENTRY => {
-                let entry: Entry = decode(&record.data)?;
-                let previous = entry.index.saturating_sub(1);
-                if previous > self.last.1 {
-                    self.complete_after = previous;
-                }
-                self.last = (entry.term, entry.index);
-                if writes_old_key(&entry.data) {
-                    self.last_old_write = entry.index;
-                }
-                self.entries.truncate(self.entries.partition_point(|it| it.index < entry.index));
-                if entry.index >= self.applied || entry.concerns_members() {
-                    self.reserve(record)?;
-                    self.entries.push(entry);
-                }
-            }
-            SNAPSHOT => {
-                let mark: SnapshotMark = decode(&record.data)?;
-                // A snapshot from the leader replaces the whole log.
-                if (mark.term, mark.index) > self.last {
-                    self.last = (mark.term, mark.index);
-                    self.complete_after = mark.index;
-                    self.entries.clear();
-                }
-                self.reserve(record)?;
-                self.snapshots.push(mark);
-            }
+            ENTRY => self.add_entry(record)?,
+            SNAPSHOT => self.add_snapshot(record)?,
             other => return Err(damaged(format!("a record has the unknown kind {other}"))),
         }
         Ok(())
     }
 
+    fn add_entry(&mut self, record: &Record) -> io::Result<()> {
+        let entry: Entry = decode(&record.data)?;
+        // The entries before this one are missing, usually because etcd has deleted their files.
+        let previous_index = entry.index.saturating_sub(1);
+        if previous_index > self.last.index {
+            self.complete_after = previous_index;
+        }
+        self.last = Position { term: entry.term, index: entry.index };
+        if writes_old_key(&entry.data) {
+            self.last_old_write = entry.index;
+        }
+        // An index that comes again is from a new leader, which has replaced the entries from there on.
+        let unreplaced = self.entries.partition_point(|earlier| earlier.index < entry.index);
+        self.entries.truncate(unreplaced);
+        // The database has the keys of earlier entries, but its list of members is not reliable.
+        if entry.index >= self.applied || entry.concerns_members() {
+            self.reserve(record)?;
+            self.entries.push(entry);
+        }
+        Ok(())
+    }
+
+    fn add_snapshot(&mut self, record: &Record) -> io::Result<()> {
+        let mark: SnapshotMark = decode(&record.data)?;
+        // The member's own snapshots are within its log. One beyond the end is from the leader, and replaces the log.
+        let position = Position { term: mark.term, index: mark.index };
+        if position > self.last {
+            self.last = position;
+            self.complete_after = mark.index;
+            self.entries.clear();
+        }
+        self.reserve(record)?;
+        self.snapshots.push(mark);
+        Ok(())
+    }
+
+    /// Counts the memory for a record that is kept, and fails above the limit.
     fn reserve(&mut self, record: &Record) -> io::Result<()> {
         self.kept_bytes += record.data.len() + size_of::<Entry>();
-        match self.kept_bytes <= KEPT_BYTES_MAX {
-            true => Ok(()),
-            false => Err(io::Error::other("the database lacks more than 1 GiB of the log")),
+        if self.kept_bytes > KEPT_BYTES_MAX {
+            return Err(io::Error::other("the database lacks more than 1 GiB of the log"));
         }
+        Ok(())
     }
 }
 
 fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    if open_file(path)?.take(FILE_BYTES_MAX).read_to_end(&mut bytes)? as u64 == FILE_BYTES_MAX {
+    open_file(path)?.take(FILE_BYTES_MAX).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 == FILE_BYTES_MAX {
         return Err(damaged("it is too large"));
     }
     Ok(bytes)
-}
-
-/// Returns the length of the record at the start of these bytes. The header has no checksum, so the fields of the record must
-/// confirm it. Otherwise, a damaged length would look like an incomplete write.
-fn read_length(bytes: &[u8]) -> Option<usize> {
-    let (header, record) = bytes.split_first_chunk::<HEADER_BYTES>()?;
-    let length = usize::try_from(u64::from_le_bytes(*header) & (u64::MAX >> 8)).ok()?;
-    // The kind, the checksum and the length of the data are numbers, each after a tag of one byte.
-    let (mut fields, mut data_bytes) = (record, 0);
-    for tag in [0x08, 0x10, 0x1a] {
-        if let Some(rest) =
-            fields.strip_prefix(&[tag]).filter(|_| record.len() - fields.len() < length)
-        {
-            fields = rest;
-            let number = prost::decode_length_delimiter(&mut fields).ok()?;
-            data_bytes = if tag == 0x1a { number } else { 0 };
-        }
-    }
-    (length > 0 && data_bytes.checked_add(record.len() - fields.len())? == length).then_some(length)
-}
-
-/// Returns the record at an offset, and the offset of the next one.
-fn read_frame(file: &[u8], offset: usize) -> Option<(Record, usize)> {
-    let frame = file.get(offset..)?;
-    let end = read_length(frame)?.checked_add(HEADER_BYTES)?;
-    let record = Record::decode(frame.get(HEADER_BYTES..end)?).ok()?;
-    Some((record, offset + end.next_multiple_of(8)))
-}
-
-/// Returns whether a crash has interrupted the write of the frame with which `rest` begins: the file ends within the frame,
-/// or its part in some sector is still blank. No data may follow, because a lost sector among acknowledged entries looks the same.
-fn is_incomplete(rest: &[u8], offset: usize) -> bool {
-    let end = read_length(rest).unwrap_or(FIELDS_BYTES_MAX).saturating_add(HEADER_BYTES);
-    let Some((frame, after)) = rest.split_at_checked(end) else { return true };
-    let (head, tail) = frame.split_at(end.min(SECTOR_BYTES - offset % SECTOR_BYTES));
-    is_blank(after) && (is_blank(head) || tail.chunks(SECTOR_BYTES).any(is_blank))
-}
-
-fn is_blank(bytes: &[u8]) -> bool {
-    bytes.chunks(SECTOR_BYTES).all(|part| [0; SECTOR_BYTES].starts_with(part))
 }

@@ -1,16 +1,27 @@
 //! [`EtcdMember`]: the data directory of one member of etcd. Nothing in this module writes to it.
 //!
-//! `log` reads the write-ahead log, `cluster` finds the members, and `replay` applies the entries that the database lacks,
-//! with the permissions of `access`. `running` copies a database that etcd still writes.
+//! etcd acknowledges a write once it is in the write-ahead log, and commits its database later. So the database alone
+//! lacks the last writes, and this module does what etcd does at a restart: it reads the database, and applies the later
+//! entries of the log.
+//!
+//! | module | task |
+//! |---|---|
+//! | `log`, `frame` | read the write-ahead log |
+//! | `request`, `replay` | decode and apply the entries that the database lacks |
+//! | `access` | the permissions that etcd checks for these entries |
+//! | `cluster`, `description`, `publication` | find the members, with their names and URLs |
+//! | `running` | copy a database that etcd still writes |
 //!
 //! Missing: the keys of etcd's API v2.
 
 mod access;
 mod cluster;
 mod description;
+mod frame;
 mod log;
 mod publication;
 mod replay;
+mod request;
 mod running;
 
 use std::collections::BTreeMap;
@@ -22,7 +33,7 @@ use remex_model::{ClusterId, Index, Member, MemberRole, NodeId, Term};
 use serde_json::Value;
 
 use self::log::Log;
-use self::replay::{Alarms, Replay};
+use self::replay::{Alarm, Alarms, Replay};
 use super::EtcdSnapshot;
 use super::bolt::{Database, damaged, decode};
 use crate::proto::AlarmMember;
@@ -50,10 +61,13 @@ pub struct EtcdMember {
     log: Log,
 }
 
-/// The small buckets of a database.
+/// What an adoption needs from a database, apart from the keys, leases and accounts. A bucket is a table of bbolt, the
+/// storage library of etcd.
 #[derive(Debug, Default)]
 struct Buckets {
+    /// The index of the last log entry that the database has.
     applied: u64,
+    /// The JSON of each member, by its id.
     members: BTreeMap<u64, Value>,
     alarms: Alarms,
     is_release_3_5: bool,
@@ -78,23 +92,26 @@ impl EtcdMember {
         copy: File,
         may_continue: &dyn Fn() -> io::Result<()>,
     ) -> io::Result<Self> {
-        let copied = open_file(database).and_then(|it| running::copy(&it, &copy, may_continue));
-        copied.map_err(in_file(database))?;
+        let source = open_file(database).map_err(in_file(database))?;
+        running::copy(&source, &copy, may_continue).map_err(in_file(database))?;
         // The log is read after the copy, so it has all entries that the copy lacks.
         Self::read_with(copy, database, log_dir)
     }
 
+    /// `file` has the content of the database at the path `database`.
     fn read_with(file: File, database: &Path, log_dir: &Path) -> io::Result<Self> {
         let Buckets { applied, members, alarms, is_release_3_5 } =
             Buckets::read(&file).map_err(in_file(database))?;
         let log = Log::read(log_dir, applied)?;
+        let members = cluster::find_members(&log, members, snapshot_folder(database))?;
+        // etcd can apply a committed entry before it has written that entry to its own log.
+        let last_index = log.last.index.max(applied);
         Ok(Self {
             cluster: ClusterId(log.owner.cluster),
             id: NodeId(log.owner.member),
-            members: cluster::find_members(&log, members, database.parent().unwrap_or(database))?,
+            members,
             term: Term(log.term),
-            // etcd can apply a committed entry before it has written that entry to its own log.
-            last: (Term(log.last.0), Index(log.last.1.max(applied))),
+            last: (Term(log.last.term), Index(last_index)),
             applied: Index(applied),
             database: database.to_owned(),
             file,
@@ -107,7 +124,7 @@ impl EtcdMember {
     /// Returns whether the member may have keys of the API v2, which [`EtcdMember::read_state`] leaves out.
     #[doc(hidden)]
     pub fn has_old_keys(&self) -> io::Result<bool> {
-        cluster::has_old_keys(&self.log, self.database.parent().unwrap_or(&self.database))
+        cluster::has_old_keys(&self.log, snapshot_folder(&self.database))
     }
 
     /// Returns the keys, leases and accounts after the last entry of the log.
@@ -115,13 +132,16 @@ impl EtcdMember {
     /// # Errors
     /// Fails if the database is damaged, or if only etcd can apply an entry.
     pub fn read_state(&self) -> io::Result<EtcdSnapshot> {
-        let state = self.file.try_clone().and_then(EtcdSnapshot::read);
-        let mut state = state.map_err(in_file(&self.database))?;
+        let file = self.file.try_clone().map_err(in_file(&self.database))?;
+        let mut state = EtcdSnapshot::read(file).map_err(in_file(&self.database))?;
         let mut replay = Replay::new(&mut state, self.alarms.clone());
+        // Early versions of 3.5 can claim an entry whose changes they have not stored. The database does not tell
+        // them from later ones.
         if self.is_release_3_5 {
             replay.complete_applied(&self.log)?;
         }
-        replay.run(&self.log).map(|()| state)
+        replay.run(&self.log)?;
+        Ok(state)
     }
 }
 
@@ -131,35 +151,46 @@ impl Buckets {
         let database = Database::open(file, file.metadata()?.len())?;
         database.visit("meta", &mut |entry| {
             if entry.key == b"consistent_index" {
-                let index = entry.value.first_chunk().copied().map(u64::from_be_bytes);
-                found.applied = index.ok_or_else(|| damaged("its log index is invalid"))?;
+                let index =
+                    entry.value.first_chunk().ok_or_else(|| damaged("its log index is invalid"))?;
+                found.applied = u64::from_be_bytes(*index);
             }
             Ok(())
         })?;
         database.visit("members", &mut |entry| {
             let member: Value = serde_json::from_slice(entry.value)?;
-            found.members.extend(member["id"].as_u64().map(|id| (id, member)));
+            if let Some(id) = member["id"].as_u64() {
+                found.members.insert(id, member);
+            }
             Ok(())
         })?;
         database.visit("alarm", &mut |entry| {
+            // etcd stores an alarm in the key of its row.
             let AlarmMember { alarm, member_id } = decode(entry.key)?;
-            found.alarms.insert((alarm, member_id));
+            found.alarms.insert(Alarm { kind: alarm, member_id });
             Ok(())
         })?;
-        database.visit("cluster", &mut |it| {
-            found.is_release_3_5 |= it.key == b"clusterVersion" && it.value.starts_with(b"3.5.");
+        database.visit("cluster", &mut |entry| {
+            if entry.key == b"clusterVersion" && entry.value.starts_with(b"3.5.") {
+                found.is_release_3_5 = true;
+            }
             Ok(())
         })?;
         Ok(found)
     }
 }
 
+/// Returns the folder with the files `*.snap`, which etcd keeps beside its database.
+fn snapshot_folder(database: &Path) -> &Path {
+    database.parent().unwrap_or(database)
+}
+
 /// Opens only regular files, because a named pipe would block.
 fn open_file(path: &Path) -> io::Result<File> {
-    match fs::metadata(path)?.is_file() {
-        true => File::open(path),
-        false => Err(damaged("it is not a regular file")),
+    if !fs::metadata(path)?.is_file() {
+        return Err(damaged("it is not a regular file"));
     }
+    File::open(path)
 }
 
 /// Returns a function that adds a path to an error.

@@ -1,118 +1,54 @@
 //! Applies the log entries that a database lacks, with the results that they have in etcd.
 //!
 //! etcd acknowledges a write once it is in the log, and commits its database only every 100 ms. The entries cannot go
-//! through the API of Remex, whose limits and revisions of large deletes differ. An entry whose result is not certain is an
-//! error.
+//! through the API of Remex, whose limits and revisions of large deletes differ. So this is a small copy of etcd's state
+//! machine, which changes an [`EtcdSnapshot`] in memory.
+//!
+//! - etcd checks a request only when it applies the entry, so the log also has refused requests. They have no effect here
+//!   either, and are no error.
+//! - A request that changes keys creates exactly one revision, however many keys it changes.
+//! - An entry whose result is not certain is an error.
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::io;
 
 use bytes::Bytes;
-use prost::{Message, Oneof};
 
 use super::access::{Access, Sender, find_end};
-use super::log::{Entry, Log, MEMBERSHIP_CHANGE};
+use super::log::Log;
+use super::request::{Action, Request};
 use crate::import::EtcdSnapshot;
-use crate::import::bolt::decode;
 use crate::proto::{
-    AlarmRequest, CompactionRequest, Compare, DeleteRangeRequest, Empty, KeyValue,
-    LeaseGrantRequest, LeaseId, PutRequest, RequestOp, TxnRequest, alarm_action, alarm_type,
-    compare_result, compare_target,
+    AlarmRequest, Compare, KeyValue, LeaseGrantRequest, PutRequest, RequestOp, TxnRequest,
+    alarm_action, alarm_type, compare_result, compare_target,
 };
 
 /// etcd refuses a longer time to live.
 const TTL_MAX_S: i64 = 9_000_000_000;
 
-/// The kind and the member of each active alarm.
-pub(super) type Alarms = BTreeSet<(i32, u64)>;
-
-/// A request of the API v2, with which members before etcd 3.6 also publish their URLs.
-#[derive(Clone, Message)]
-struct OldRequest {
-    #[prost(bytes = "bytes", optional, tag = 2)]
-    method: Option<Bytes>,
+/// An active alarm of etcd. It restricts the whole cluster, whichever member has raised it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Alarm {
+    pub(super) kind: i32,
+    pub(super) member_id: u64,
 }
 
-#[derive(Clone, Message)]
-pub(super) struct Request {
-    #[prost(message, optional, tag = 100)]
-    pub(super) sender: Option<Sender>,
-    /// `None` for a change of users or roles, and for requests of later releases.
-    #[prost(
-        oneof = "Action",
-        tags = "4, 5, 6, 7, 8, 9, 10, 11, 1000, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1301, 1302"
-    )]
-    pub(super) action: Option<Action>,
-}
+pub(super) type Alarms = BTreeSet<Alarm>;
 
-#[derive(Clone, Oneof)]
-pub(super) enum Action {
-    #[prost(message, tag = 4)]
-    Put(PutRequest),
-    #[prost(message, tag = 5)]
-    Delete(DeleteRangeRequest),
-    #[prost(message, tag = 6)]
-    Txn(TxnRequest),
-    #[prost(message, tag = 7)]
-    Compact(CompactionRequest),
-    #[prost(message, tag = 8)]
-    Grant(LeaseGrantRequest),
-    #[prost(message, tag = 9)]
-    Revoke(LeaseId),
-    #[prost(message, tag = 10)]
-    Alarm(AlarmRequest),
-    #[prost(message, tag = 1000)]
-    EnableUsers(Empty),
-    // The other actions change nothing that Remex adopts.
-    #[prost(message, tag = 11)]
-    CheckpointLeases(Empty),
-    #[prost(message, tag = 1012)]
-    LogIn(Empty),
-    #[prost(message, tag = 1013)]
-    GetAuthStatus(Empty),
-    #[prost(message, tag = 1102)]
-    GetUser(Empty),
-    #[prost(message, tag = 1106)]
-    ListUsers(Empty),
-    #[prost(message, tag = 1107)]
-    ListRoles(Empty),
-    #[prost(message, tag = 1202)]
-    GetRole(Empty),
-    #[prost(message, tag = 1300)]
-    SetVersion(Empty),
-    #[prost(message, tag = 1301)]
-    PublishMember(Empty),
-    #[prost(message, tag = 1302)]
-    SetDowngrade(Empty),
-}
-
-impl Request {
-    fn of(entry: &Entry) -> io::Result<Option<Self>> {
-        let has_no_effect = entry.kind == MEMBERSHIP_CHANGE
-            || entry.data.is_empty()
-            || decode::<OldRequest>(&entry.data)?.method.is_some();
-        if has_no_effect { Ok(None) } else { decode(&entry.data).map(Some) }
-    }
-
-    /// Returns the request as an operation of a transaction, which is empty unless the request names keys.
-    fn operation(&self) -> RequestOp {
-        let mut op = RequestOp::default();
-        match self.action.clone() {
-            Some(Action::Put(put)) => op.request_put = Some(put),
-            Some(Action::Delete(delete)) => op.request_delete_range = Some(delete),
-            Some(Action::Txn(txn)) => op.request_txn = Some(txn),
-            _ => {}
-        }
-        op
-    }
+/// Whether the replay knows what etcd has done with a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Effect {
+    /// The request is applied, or etcd has refused it.
+    Known,
+    Unknown,
 }
 
 #[derive(Debug)]
 pub(super) struct Replay<'a> {
     state: &'a mut EtcdSnapshot,
     alarms: Alarms,
-    /// The keys that have a lease, ordered by it.
+    /// The keys that have a lease, each after the id of that lease. It finds the keys of a lease without a scan.
     leased: BTreeSet<(i64, Bytes)>,
 }
 
@@ -124,101 +60,167 @@ impl<'a> Replay<'a> {
     /// Applies the entry `applied` again if the keys prove that it has changed nothing. etcd 3.5.0 to 3.5.2 can store the
     /// index of an entry before its changes. An entry that really had no effect has none the second time either.
     pub(super) fn complete_applied(&mut self, log: &Log) -> io::Result<()> {
-        let entry = log.entries.iter().find(|entry| entry.index == log.applied);
-        let Some(request) = entry.map(Request::of).transpose()?.flatten() else { return Ok(()) };
-        if self.may_be_last_change(&request.operation())? {
+        let Some(entry) = log.entries.iter().find(|entry| entry.index == log.applied) else {
             return Ok(());
+        };
+        let Some(request) = Request::of(entry)? else { return Ok(()) };
+        if !self.may_be_last_change(&request.operation())? {
+            // An unknown effect is no error here, because the database claims to have this entry.
+            self.apply(&request)?;
         }
-        self.apply(&request).map(drop)
+        Ok(())
     }
 
     /// Applies all entries after `applied`.
     pub(super) fn run(mut self, log: &Log) -> io::Result<()> {
         let mut applied = log.applied;
         for entry in log.entries.iter().filter(|entry| entry.index > log.applied) {
+            // An entry is missing, which the check after the loop reports.
             if entry.index - 1 != applied {
                 break;
             }
             applied = entry.index;
-            if let Some(request) = Request::of(entry)?
-                && !self.apply(&request)?
-            {
+            let Some(request) = Request::of(entry)? else { continue };
+            if self.apply(&request)? == Effect::Unknown {
                 return Err(io::Error::other(format!(
                     "the entry {applied} is only in the log, and only etcd can apply it, because it \
                      concerns users and permissions or has an unknown kind"
                 )));
             }
         }
-        if applied < log.last.1 {
+        if applied < log.last.index {
             let text = format!("neither the database nor the log has the entry {}", applied + 1);
             return Err(io::Error::other(text));
         }
-        match self.has_alarm(alarm_type::CORRUPT) {
-            true => Err(io::Error::other("etcd has raised the alarm CORRUPT")),
-            false => Ok(()),
+        // etcd has found that its members have different data, so this one may be wrong.
+        if self.has_alarm(alarm_type::CORRUPT) {
+            return Err(io::Error::other("etcd has raised the alarm CORRUPT"));
+        }
+        Ok(())
+    }
+
+    fn apply(&mut self, request: &Request) -> io::Result<Effect> {
+        let Some(action) = &request.action else { return Ok(Effect::Unknown) };
+        let sender = request.sender.clone().unwrap_or_default();
+        match action {
+            Action::Put(_) | Action::Delete(_) | Action::Txn(_) => {
+                return self.change_keys(&sender, &request.operation());
+            }
+            Action::Compact(compaction) => self.compact(compaction.revision),
+            Action::Grant(lease) => self.grant(lease),
+            Action::Revoke(lease) => self.revoke(&sender, lease.id)?,
+            Action::Alarm(alarm) => self.change_alarm(alarm),
+            // etcd 3.4 applies this entry without storing its index, so the database may have it already.
+            Action::EnableUsers(_) if self.state.accounts.is_enabled => {}
+            Action::EnableUsers(_) => return Ok(Effect::Unknown),
+            Action::CheckpointLeases(_)
+            | Action::LogIn(_)
+            | Action::GetAuthStatus(_)
+            | Action::GetUser(_)
+            | Action::ListUsers(_)
+            | Action::ListRoles(_)
+            | Action::GetRole(_)
+            | Action::SetVersion(_)
+            | Action::PublishMember(_)
+            | Action::SetDowngrade(_) => {}
+        }
+        Ok(Effect::Known)
+    }
+
+    /// Applies a put, a delete or a transaction, unless etcd refuses it.
+    fn change_keys(&mut self, sender: &Sender, op: &RequestOp) -> io::Result<Effect> {
+        // Above its quota, etcd accepts deletes, but no put, not even in the branch that a transaction would skip.
+        let has_put = match &op.request_txn {
+            Some(txn) => branches(txn).any(|inner| inner.request_put.is_some()),
+            None => op.request_put.is_some(),
+        };
+        if has_put && self.has_alarm(alarm_type::NOSPACE) {
+            return Ok(Effect::Known);
+        }
+        let access = Access::of(sender, &self.state.accounts);
+        if !self.permits(&access, op) {
+            // Some releases check fewer permissions within a transaction, so they may have applied it.
+            return Ok(if op.request_txn.is_some() { Effect::Unknown } else { Effect::Known });
+        }
+        self.execute(op)?;
+        Ok(Effect::Known)
+    }
+
+    fn compact(&mut self, revision: i64) {
+        // etcd refuses a future revision, and one that is compacted already.
+        if revision <= self.state.revision && revision > self.state.compacted {
+            self.state.compacted = revision;
         }
     }
 
-    /// Returns false if the result is not certain.
-    fn apply(&mut self, request: &Request) -> io::Result<bool> {
-        let Some(action) = &request.action else { return Ok(false) };
-        let access = Access::of(&request.sender.clone().unwrap_or_default(), &self.state.accounts);
-        let is_full = self.has_alarm(alarm_type::NOSPACE);
-        match action {
-            Action::Put(_) if is_full => {}
-            Action::Txn(txn) if is_full && branches(txn).any(|op| op.request_put.is_some()) => {}
-            Action::Put(_) | Action::Delete(_) | Action::Txn(_) => {
-                let op = request.operation();
-                if !self.permits(&access, &op) {
-                    // Some releases check fewer permissions within a transaction.
-                    return Ok(op.request_txn.is_none());
-                }
-                self.execute(&op)?;
-            }
-            Action::Compact(compaction) if compaction.revision <= self.state.revision => {
-                self.state.compacted = self.state.compacted.max(compaction.revision);
-            }
-            Action::Grant(lease) if !is_full && lease.id != 0 && lease.ttl <= TTL_MAX_S => {
-                self.state.leases.entry(lease.id).or_insert(lease.ttl);
-            }
-            Action::Revoke(lease) if self.may_use_lease(&access, lease.id) => {
-                self.revoke(lease.id)?;
-            }
-            Action::Alarm(it) if it.action == alarm_action::ACTIVATE => {
-                self.alarms.insert((it.alarm, it.member_id));
-            }
-            Action::Alarm(it) if it.action == alarm_action::DEACTIVATE => {
-                self.alarms.remove(&(it.alarm, it.member_id));
-            }
-            // etcd 3.4 applies this entry without storing its index.
-            Action::EnableUsers(_) => return Ok(self.state.accounts.is_enabled),
-            _ => {}
+    fn grant(&mut self, lease: &LeaseGrantRequest) {
+        let is_refused = self.has_alarm(alarm_type::NOSPACE)
+            || lease.id == 0
+            || lease.ttl > TTL_MAX_S
+            || self.state.leases.contains_key(&lease.id);
+        if !is_refused {
+            self.state.leases.insert(lease.id, lease.ttl);
         }
-        Ok(true)
+    }
+
+    /// Deletes a lease, and all its keys in one revision, unless etcd refuses that.
+    fn revoke(&mut self, sender: &Sender, lease: i64) -> io::Result<()> {
+        let access = Access::of(sender, &self.state.accounts);
+        if !self.may_use_lease(&access, lease) {
+            return Ok(());
+        }
+        // The store reaches this revision only if a key really changes.
+        let revision = self.state.revision + 1;
+        let keys: Vec<Bytes> = self.keys_of(lease).cloned().collect();
+        for key in keys {
+            self.delete(&key, &[], revision)?;
+        }
+        self.state.leases.remove(&lease);
+        Ok(())
+    }
+
+    fn change_alarm(&mut self, request: &AlarmRequest) {
+        let alarm = Alarm { kind: request.alarm, member_id: request.member_id };
+        if request.action == alarm_action::ACTIVATE {
+            self.alarms.insert(alarm);
+        } else if request.action == alarm_action::DEACTIVATE {
+            self.alarms.remove(&alarm);
+        }
     }
 
     fn has_alarm(&self, kind: i32) -> bool {
-        self.alarms.iter().any(|(active, _)| *active == kind)
+        self.alarms.iter().any(|alarm| alarm.kind == kind)
     }
 
+    /// Returns whether the sender may do everything that an operation names.
     fn permits(&self, access: &Access<'_>, op: &RequestOp) -> bool {
-        let may_change = |key: &[u8], end: &[u8], reads: bool| {
-            access.may_write(key, end) && (!reads || access.may_read(key, end))
+        // A write that returns the previous value also reads it.
+        let may_change = |key: &[u8], end: &[u8], returns_previous: bool| {
+            access.may_write(key, end) && (!returns_previous || access.may_read(key, end))
         };
-        op.request_range.iter().all(|it| access.may_read(&it.key, &it.range_end))
-            && op
-                .request_delete_range
-                .iter()
-                .all(|it| may_change(&it.key, &it.range_end, it.prev_kv))
-            && op.request_put.iter().all(|it| {
-                may_change(&it.key, &[], it.prev_kv) && self.may_use_lease(access, it.lease)
-            })
-            && op.request_txn.iter().all(|txn| {
-                txn.compare.iter().all(|it| access.may_read(&it.key, &it.range_end))
-                    && branches(txn).all(|op| self.permits(access, op))
-            })
+        if let Some(range) = &op.request_range
+            && !access.may_read(&range.key, &range.range_end)
+        {
+            return false;
+        }
+        if let Some(delete) = &op.request_delete_range
+            && !may_change(&delete.key, &delete.range_end, delete.prev_kv)
+        {
+            return false;
+        }
+        if let Some(put) = &op.request_put
+            && !(may_change(&put.key, &[], put.prev_kv) && self.may_use_lease(access, put.lease))
+        {
+            return false;
+        }
+        let Some(txn) = &op.request_txn else { return true };
+        // etcd checks both branches, before it knows which one runs.
+        let may_compare =
+            txn.compare.iter().all(|compare| access.may_read(&compare.key, &compare.range_end));
+        may_compare && branches(txn).all(|inner| self.permits(access, inner))
     }
 
+    /// To revoke a lease or to add a key to it, the sender must be allowed to write all its keys.
     fn may_use_lease(&self, access: &Access<'_>, lease: i64) -> bool {
         matches!(access, Access::All) || self.keys_of(lease).all(|key| access.may_write(key, &[]))
     }
@@ -231,19 +233,30 @@ impl<'a> Replay<'a> {
     /// Returns whether some branch of an operation may have created the current revision.
     fn may_be_last_change(&self, op: &RequestOp) -> io::Result<bool> {
         if let Some(put) = &op.request_put {
-            let last = self.get(&put.key)?.filter(|kv| kv.mod_revision == self.state.revision);
-            return Ok(last.is_some_and(|kv| put.ignore_value || kv.value == put.value));
+            let Some(stored) = self.get(&put.key)? else { return Ok(false) };
+            let has_value = put.ignore_value || stored.value == put.value;
+            return Ok(stored.mod_revision == self.state.revision && has_value);
         }
+        // After a delete, its range is empty.
         if let Some(delete) = &op.request_delete_range {
             return Ok(self.range(&delete.key, &delete.range_end).next().is_none());
         }
-        let mut inner = op.request_txn.iter().flat_map(branches);
-        inner.try_fold(false, |found, op| Ok(found || self.may_be_last_change(op)?))
+        // The transaction may have changed the keys that it compares, so its branch is unknown.
+        if let Some(txn) = &op.request_txn {
+            for inner in branches(txn) {
+                if self.may_be_last_change(inner)? {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
     }
 
+    /// Applies a permitted operation atomically.
     fn execute(&mut self, op: &RequestOp) -> io::Result<()> {
         let mut selected = Vec::new();
         self.select(op, &mut selected)?;
+        // One invalid operation makes etcd refuse the whole request, so all are checked before the first change.
         for op in &selected {
             if !self.is_valid(op)? {
                 return Ok(());
@@ -266,32 +279,55 @@ impl<'a> Replay<'a> {
             selected.push(op);
             return Ok(());
         };
-        let mut holds = true;
+        let mut all_hold = true;
         for compare in &txn.compare {
-            let mut found = self.range(&compare.key, &compare.range_end).peekable();
-            if found.peek().is_none() {
-                holds &= compare.target != compare_target::VALUE
-                    && satisfies(&KeyValue::default(), compare);
-            }
-            for kv in found {
-                holds &= satisfies(&kv?, compare);
-            }
+            all_hold &= self.holds(compare)?;
         }
-        let branch = if holds { &txn.success } else { &txn.failure };
-        branch.iter().try_for_each(|op| self.select(op, selected))
+        let branch = if all_hold { &txn.success } else { &txn.failure };
+        for inner in branch {
+            self.select(inner, selected)?;
+        }
+        Ok(())
     }
 
+    /// Returns whether all keys in the range of a comparison satisfy it.
+    fn holds(&self, compare: &Compare) -> io::Result<bool> {
+        let mut found = self.range(&compare.key, &compare.range_end).peekable();
+        // etcd treats a missing key as one whose numbers are all 0. But it has no value, not even an empty one.
+        if found.peek().is_none() {
+            return Ok(
+                compare.target != compare_target::VALUE && satisfies(&KeyValue::default(), compare)
+            );
+        }
+        let mut all_satisfy = true;
+        for kv in found {
+            all_satisfy &= satisfies(&kv?, compare);
+        }
+        Ok(all_satisfy)
+    }
+
+    /// Returns false if an operation needs a lease, a key or a revision that does not exist.
     fn is_valid(&self, op: &RequestOp) -> io::Result<bool> {
         if let Some(put) = &op.request_put {
-            let needs_key = put.ignore_value || put.ignore_lease;
-            return Ok((put.lease == 0 || self.state.leases.contains_key(&put.lease))
-                && (!needs_key || self.get(&put.key)?.is_some()));
+            if put.lease != 0 && !self.state.leases.contains_key(&put.lease) {
+                return Ok(false);
+            }
+            // With these flags, a put keeps the current value or lease.
+            if put.ignore_value || put.ignore_lease {
+                return Ok(self.get(&put.key)?.is_some());
+            }
+            return Ok(true);
         }
-        let readable = self.state.compacted..=self.state.revision;
-        Ok(op.request_range.iter().all(|it| it.revision == 0 || readable.contains(&it.revision)))
+        // A read changes nothing, but its failure also stops the writes of its transaction.
+        if let Some(range) = &op.request_range {
+            let readable = self.state.compacted..=self.state.revision;
+            return Ok(range.revision == 0 || readable.contains(&range.revision));
+        }
+        Ok(true)
     }
 
     fn put(&mut self, put: &PutRequest, revision: i64) -> io::Result<()> {
+        // A new key continues from the version 0, as if it had been created at this revision.
         let absent = KeyValue { create_revision: revision, ..KeyValue::default() };
         let old = self.get(&put.key)?.unwrap_or(absent);
         let lease = if put.ignore_lease { old.lease } else { put.lease };
@@ -312,21 +348,14 @@ impl<'a> Replay<'a> {
     }
 
     fn delete(&mut self, key: &[u8], range_end: &[u8], revision: i64) -> io::Result<()> {
+        // Each round searches anew, so that a large range is never in memory as a whole.
         loop {
-            let Some(kv) = self.range(key, range_end).next().transpose()? else { return Ok(()) };
+            let Some(kv) = self.range(key, range_end).next() else { return Ok(()) };
+            let kv = kv?;
             self.state.revision = revision;
             self.state.remove(&kv.key);
             self.leased.remove(&(kv.lease, kv.key));
         }
-    }
-
-    fn revoke(&mut self, lease: i64) -> io::Result<()> {
-        let revision = self.state.revision + 1;
-        for key in self.keys_of(lease).cloned().collect::<Vec<_>>() {
-            self.delete(&key, &[], revision)?;
-        }
-        self.state.leases.remove(&lease);
-        Ok(())
     }
 
     fn get(&self, key: &[u8]) -> io::Result<Option<KeyValue>> {
@@ -338,11 +367,13 @@ impl<'a> Replay<'a> {
     }
 }
 
+/// Returns the operations of both branches.
 fn branches(txn: &TxnRequest) -> impl Iterator<Item = &RequestOp> {
     txn.success.iter().chain(&txn.failure)
 }
 
-/// etcd accepts unknown targets and results, and treats them as below.
+/// Evaluates a comparison for one key. etcd does not refuse an unknown target or result, and the last arms do what it
+/// does with them.
 fn satisfies(kv: &KeyValue, compare: &Compare) -> bool {
     let order = match compare.target {
         compare_target::VERSION => kv.version.cmp(&compare.version),

@@ -1,9 +1,13 @@
-//! Copies the database of a running etcd, without its help.
+//! Copies the database of a running etcd, without its help. Its API would need credentials that a member's options do not
+//! contain.
 //!
-//! bbolt never overwrites a page of its newest transaction, but it can reuse that page in the next but one. So a read is valid
-//! if no transaction was committed while it ran, and a busy etcd leaves only milliseconds for that. The bucket `key` can be
-//! copied in many such reads, because etcd only appends to it, except during a compaction. The last read also takes the small
-//! buckets, so the copy is the database of that moment.
+//! A plain copy of the file would mix pages of different transactions. bbolt, the storage library of etcd, never
+//! overwrites a page of its newest transaction, but it can reuse that page in the next but one. So a read is valid if no
+//! transaction was committed while it ran, and a busy etcd leaves only milliseconds for that.
+//!
+//! The bucket (table) `key` has the history, ordered by revision. It can be copied in many such short reads, because etcd
+//! only appends to it, except during a compaction. The last read also takes the small buckets, so the copy is the database
+//! of that moment.
 
 use std::fs::File;
 use std::io::{self, Seek};
@@ -11,7 +15,7 @@ use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
 use crate::export::bolt::{Pages, Tree};
-use crate::import::bolt::Database;
+use crate::import::bolt::{Database, Entry};
 
 /// All buckets except `key` that an adoption reads.
 const SMALL_BUCKETS: [&str; 9] = [
@@ -33,31 +37,51 @@ const READ_BYTES_MAX: usize = 1 << 20;
 const SMALL_BYTES_MAX: usize = 1 << 30;
 
 /// Time limit for reads that etcd keeps interrupting, and for its compactions.
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Pause before a copy begins again.
 const PAUSE: Duration = Duration::from_millis(200);
 
-type Rows = Vec<(Vec<u8>, Vec<u8>)>;
+/// One row of a bucket.
+#[derive(Debug)]
+struct Row {
+    key: Vec<u8>,
+    value: Vec<u8>,
+}
+
+impl Row {
+    fn of(entry: Entry<'_>) -> Self {
+        Self { key: entry.key.to_vec(), value: entry.value.to_vec() }
+    }
+}
+
+/// The revisions of the last compaction that etcd has begun, and of the last one that it has finished.
+#[derive(Debug, Default, PartialEq, Eq)]
+struct Compaction {
+    scheduled: Vec<u8>,
+    finished: Vec<u8>,
+}
 
 /// What one transaction of etcd contains from some row of the bucket `key` on.
 #[derive(Debug, Default)]
 struct Read {
     transaction: u64,
-    /// The values of `scheduledCompactRev` and `finishedCompactRev`.
-    compaction: [Vec<u8>; 2],
-    keys: Rows,
-    /// The rows of each small bucket, if `keys` reaches the end.
-    small: Option<Vec<Rows>>,
+    compaction: Compaction,
+    keys: Vec<Row>,
+    /// The rows of each of the [`SMALL_BUCKETS`], if `keys` reaches the end.
+    small_buckets: Option<Vec<Vec<Row>>>,
 }
 
 impl Read {
     /// Returns whether a compaction may have removed rows since an earlier read. The copy could then have a key without
     /// the delete that has followed it.
     fn may_lack_rows_of(&self, earlier: &Self) -> bool {
-        let [scheduled, finished] = &earlier.compaction;
-        let is_compacting = scheduled != finished || self.compaction != earlier.compaction;
-        is_compacting && self.transaction != earlier.transaction
+        if self.transaction == earlier.transaction {
+            return false;
+        }
+        // A compaction removes rows in many transactions, so it also counts if it was only running.
+        let was_running = earlier.compaction.scheduled != earlier.compaction.finished;
+        was_running || self.compaction != earlier.compaction
     }
 }
 
@@ -69,7 +93,7 @@ pub(super) fn copy(
 ) -> io::Result<()> {
     let started = Instant::now();
     while !try_copy(source, copy, may_continue)? {
-        if started.elapsed() > PATIENCE {
+        if started.elapsed() > TIMEOUT {
             return Err(busy("it keeps compacting its history"));
         }
         std::thread::sleep(PAUSE);
@@ -79,7 +103,7 @@ pub(super) fn copy(
     Ok(())
 }
 
-/// Returns false if a compaction has interfered.
+/// Makes one attempt at the whole copy. Returns false if a compaction has interfered.
 fn try_copy(
     source: &File,
     copy: &File,
@@ -88,25 +112,26 @@ fn try_copy(
     let mut pages = Pages::new(copy)?;
     let mut keys = Tree::<()>::new();
     let mut read = read_valid(source, &[])?;
-    let small = loop {
-        for (key, value) in &read.keys {
+    let small_buckets = loop {
+        for Row { key, value } in &read.keys {
             keys.put(&mut pages, key, value, None)?;
         }
         may_continue()?;
-        if let Some(small) = read.small {
-            break small;
+        if let Some(small_buckets) = read.small_buckets {
+            break small_buckets;
         }
-        let (last, _) = read.keys.last().expect("a read that is not the last one has a row");
-        let next = read_valid(source, &[&last[..], &[0]].concat())?;
+        let last = read.keys.last().expect("a read that is not the last one has a row");
+        let after_last = [&last.key[..], &[0]].concat();
+        let next = read_valid(source, &after_last)?;
         if next.may_lack_rows_of(&read) {
             return Ok(false);
         }
         read = next;
     };
     pages.add_bucket("key", keys)?;
-    for (name, rows) in SMALL_BUCKETS.into_iter().zip(small) {
+    for (name, rows) in SMALL_BUCKETS.into_iter().zip(small_buckets) {
         let mut tree = Tree::<()>::new();
-        for (key, value) in rows {
+        for Row { key, value } in rows {
             tree.put(&mut pages, &key, &value, None)?;
         }
         pages.add_bucket(name, tree)?;
@@ -115,39 +140,44 @@ fn try_copy(
     Ok(true)
 }
 
-/// Repeats a read with ever fewer rows, until etcd commits nothing while it runs.
+/// Reads rows from the key `start` on, and repeats that until etcd commits nothing meanwhile.
 fn read_valid(source: &File, start: &[u8]) -> io::Result<Read> {
     let started = Instant::now();
     let mut bytes_max = READ_BYTES_MAX;
     loop {
         let before = open(source)?;
-        let read = read(&before, start, bytes_max);
-        // Otherwise, the error of a reused page would look like damage.
-        if open(source)?.transaction() == before.transaction() {
-            return read;
+        let result = read(&before, start, bytes_max);
+        let after = open(source)?;
+        // An error counts only after this check too, because a reused page looks like damage.
+        if after.transaction() == before.transaction() {
+            return result;
         }
-        if started.elapsed() > PATIENCE {
+        if started.elapsed() > TIMEOUT {
             return Err(busy("it commits too often"));
         }
+        // A shorter read is more likely to fit between two commits.
         bytes_max = (bytes_max / 2).max(1);
     }
 }
 
+/// Opens the newest transaction of the database.
 fn open(source: &File) -> io::Result<Database<'_>> {
-    let open = || Database::open(source, source.metadata()?.len());
+    let try_open = || Database::open(source, source.metadata()?.len());
+    if let Ok(database) = try_open() {
+        return Ok(database);
+    }
     // The header can be half written, or describe pages that the file has got after its length was read.
-    open().or_else(|_| {
-        std::thread::sleep(PAUSE);
-        open()
-    })
+    std::thread::sleep(PAUSE);
+    try_open()
 }
 
+/// Reads about `bytes_max` bytes of rows from the key `start` on, but at least one row if any is left.
 fn read(database: &Database<'_>, start: &[u8], bytes_max: usize) -> io::Result<Read> {
     let mut read = Read { transaction: database.transaction(), ..Read::default() };
     database.visit("meta", &mut |entry| {
         match entry.key {
-            b"scheduledCompactRev" => read.compaction[0] = entry.value.to_vec(),
-            b"finishedCompactRev" => read.compaction[1] = entry.value.to_vec(),
+            b"scheduledCompactRev" => read.compaction.scheduled = entry.value.to_vec(),
+            b"finishedCompactRev" => read.compaction.finished = entry.value.to_vec(),
             _ => {}
         }
         Ok(())
@@ -155,35 +185,37 @@ fn read(database: &Database<'_>, start: &[u8], bytes_max: usize) -> io::Result<R
     let mut bytes = 0;
     let mut has_more = false;
     database.visit_from("key", start, &mut |entry| {
-        has_more = bytes >= bytes_max;
-        if has_more {
+        if bytes >= bytes_max {
+            has_more = true;
             return Ok(ControlFlow::Break(()));
         }
         bytes += entry.key.len() + entry.value.len();
-        read.keys.push((entry.key.to_vec(), entry.value.to_vec()));
+        read.keys.push(Row::of(entry));
         Ok(ControlFlow::Continue(()))
     })?;
+    // These buckets change in place, so they fit the keys only if they come from the same transaction as the last key.
     if !has_more {
-        read.small = Some(read_small_buckets(database)?);
+        read.small_buckets = Some(read_small_buckets(database)?);
     }
     Ok(read)
 }
 
-fn read_small_buckets(database: &Database<'_>) -> io::Result<Vec<Rows>> {
+fn read_small_buckets(database: &Database<'_>) -> io::Result<Vec<Vec<Row>>> {
+    let mut buckets = Vec::new();
     let mut bytes = 0;
-    let mut read_bucket = |name| {
-        let mut rows = Rows::new();
+    for name in SMALL_BUCKETS {
+        let mut rows = Vec::new();
         database.visit(name, &mut |entry| {
             bytes += entry.key.len() + entry.value.len();
             if bytes > SMALL_BYTES_MAX {
                 return Err(io::Error::other("its leases and accounts have more than 1 GiB"));
             }
-            rows.push((entry.key.to_vec(), entry.value.to_vec()));
+            rows.push(Row::of(entry));
             Ok(())
         })?;
-        Ok(rows)
-    };
-    SMALL_BUCKETS.into_iter().map(&mut read_bucket).collect()
+        buckets.push(rows);
+    }
+    Ok(buckets)
 }
 
 fn busy(cause: &str) -> io::Error {

@@ -1,8 +1,9 @@
 use prost::Message;
 
 use super::access::Sender;
-use super::log::{CHECKSUM, ENTRY, Entry, METADATA, Owner, Record, SNAPSHOT, SnapshotMark};
-use super::replay::{Action, Request};
+use super::frame::Record;
+use super::log::{CHECKSUM, ENTRY, Entry, METADATA, Owner, Position, SNAPSHOT, SnapshotMark};
+use super::request::{Action, Request};
 use super::*;
 use crate::import::accounts::{Role, User};
 use crate::import::snapshot::tests::{database, read};
@@ -80,7 +81,7 @@ fn only_the_last_write_may_be_incomplete() {
     let mut torn = whole.clone();
     torn[2560..3072].fill(0);
     for file in [&torn[..], &whole[..first + 3], &whole[..first + 100]] {
-        assert_eq!(read_log(&[file]).unwrap().last, (1, 11));
+        assert_eq!(read_log(&[file]).unwrap().last, Position { term: 1, index: 11 });
         assert!(read_log(&[file, &encode(&[])]).is_err());
     }
     let mut with_hole = whole.clone();
@@ -101,7 +102,8 @@ fn damage_never_shortens_a_log_silently() {
     for (at, mask) in (0..used).flat_map(|at| [(at, 4), (at, 255), (at, whole[at])]) {
         let mut file = whole.clone();
         file[at] ^= mask;
-        assert!(read_log(&[&file]).ok().is_none_or(|log| log.last == (1, 13)), "{at} {mask}");
+        let end = Position { term: 1, index: 13 };
+        assert!(read_log(&[&file]).ok().is_none_or(|log| log.last == end), "{at} {mask}");
     }
 }
 

@@ -1,4 +1,11 @@
-//! [`Breaks`]: finds the last revision that Remex cannot repeat as a write. The adopted history begins with it.
+//! [`Breaks`]: finds the revision with which the adopted history begins.
+//!
+//! An adoption copies the keys of one revision, and repeats each later revision as a write. A *break* is a revision that
+//! Remex cannot repeat in this way, so the copy must be at the last break. These revisions are breaks:
+//!
+//! - One that etcd has no rows for, after a compaction or a restore.
+//! - One whose record does not follow from the previous record of its key, because a compaction has removed some.
+//! - One that is too large for Remex.
 
 use remex_model::{Key, Limits};
 
@@ -10,13 +17,14 @@ const REVISION_BYTES_MAX: usize = 32 << 20;
 /// The memory of a change apart from its key and its values.
 const CHANGE_BYTES: usize = 256;
 
+/// Gets all changes of a database in order, and keeps the last break.
 #[derive(Debug)]
 pub(super) struct Breaks {
     /// The revision of the previous change.
     revision: i64,
     /// The size of its changes so far, with the values that they replace.
     bytes: usize,
-    /// The last revision that cannot be repeated. The revision 1 is the empty store.
+    /// The last break. Without one, it is the revision 1, which is the empty store.
     pub(super) last: i64,
 }
 
@@ -25,15 +33,8 @@ impl Breaks {
         Self { revision: 1, bytes: 0, last: 1 }
     }
 
-    /// Notes that the store has reached a revision. A compaction or a restore has removed those that had no change.
-    fn skip_to(&mut self, revision: i64) {
-        if revision > self.revision {
-            self.revision = revision;
-            self.last = revision;
-        }
-    }
-
-    /// Notes a change of a key. The revisions must not fall.
+    /// Notes a change of a key. `old` and `new` are `None` if the key does not exist before or after it. The revisions must
+    /// not fall.
     pub(super) fn note(
         &mut self,
         revision: i64,
@@ -42,19 +43,28 @@ impl Breaks {
         new: Option<&Place>,
     ) {
         if revision != self.revision {
-            self.skip_to(revision - 1);
-            self.revision = revision;
-            self.bytes = 0;
+            self.begin_revision(revision);
         }
-        let value_bytes = |place: Option<&Place>| place.map_or(0, |place| place.value_bytes);
-        self.bytes += CHANGE_BYTES + key.len() + value_bytes(old) + value_bytes(new);
-        // No API of Remex expects a longer value, so the history begins after its replacement.
-        let is_too_large = self.bytes > REVISION_BYTES_MAX
-            || is_too_long(key)
-            || value_bytes(old) > Limits::HUGE_VALUE_BYTES_MAX;
+        let old_bytes = old.map_or(0, |place| place.value_bytes);
+        let new_bytes = new.map_or(0, |place| place.value_bytes);
+        self.bytes += CHANGE_BYTES + key.len() + old_bytes + new_bytes;
+        // No API of Remex expects a longer value, so the history begins with the change that replaces it.
+        let replaces_huge_value = old_bytes > Limits::HUGE_VALUE_BYTES_MAX;
+        let is_too_large =
+            self.bytes > REVISION_BYTES_MAX || is_too_long(key) || replaces_huge_value;
         if is_too_large || !is_successor(revision, old, new) {
             self.last = revision;
         }
+    }
+
+    fn begin_revision(&mut self, revision: i64) {
+        // Each revision of etcd changes a key. So if the one before had no change, its rows are gone.
+        let previous = revision - 1;
+        if previous > self.revision {
+            self.last = previous;
+        }
+        self.revision = revision;
+        self.bytes = 0;
     }
 }
 
@@ -67,8 +77,10 @@ fn is_too_long(key: &[u8]) -> bool {
 /// Returns whether a put or a delete at this revision turns `old` into `new`.
 fn is_successor(revision: i64, old: Option<&Place>, new: Option<&Place>) -> bool {
     match (old, new) {
+        // Deleting a missing key would create no revision.
         (None, None) => false,
         (Some(_), None) => true,
+        // Remex computes the version and the revision of creation itself, and must get the same as etcd.
         (None, Some(new)) => new.version == 1 && new.create_revision == revision,
         (Some(old), Some(new)) => {
             new.version - 1 == old.version && new.create_revision == old.create_revision

@@ -1,12 +1,17 @@
 //! Reads an [`EtcdSnapshot`] for an adoption: the keys at an earlier revision, and the changes after it.
+//!
+//! The history has two parts. The changes up to [`EtcdSnapshot::newest_stored`] are rows of the database, and are read
+//! from the file each time. The later ones come from the replay of etcd's log, and are in memory.
+//!
+//! These methods return the types of Remex, while the rest of the module uses those of etcd.
 
 use std::io;
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
-use remex_model::{ImportedChange, ImportedLease, Key, Revision};
+use remex_model::{ImportedChange, ImportedLease, Revision};
 
-use super::{EtcdSnapshot, Place, TTL_MIN_S, decode_change, revision_of};
+use super::{EtcdSnapshot, Place, TTL_MIN_S, decode_change, is_delete, revision_of};
 use crate::convert;
 use crate::import::bolt::{Database, Entry};
 use crate::proto::KeyValue;
@@ -49,7 +54,10 @@ impl EtcdSnapshot {
 
     /// Returns the last revision in the database. The later ones come from the log, so they may not be committed.
     pub fn newest_stored(&self) -> Revision {
-        revision(self.logged.first().map_or(self.revision, |change| change.mod_revision - 1))
+        match self.logged.first() {
+            Some(first_logged) => revision(first_logged.mod_revision - 1),
+            None => self.newest(),
+        }
     }
 
     /// Returns the revision after which all changes can be repeated.
@@ -59,7 +67,10 @@ impl EtcdSnapshot {
 
     /// Returns the revision at which clients have compacted the history.
     pub fn compacted(&self) -> Option<Revision> {
-        (self.compacted > 0).then(|| revision(self.compacted))
+        if self.compacted <= 0 {
+            return None;
+        }
+        Some(revision(self.compacted))
     }
 
     /// Returns all current keys in order.
@@ -85,12 +96,21 @@ impl EtcdSnapshot {
     /// Reads the changes of the newest revision, or returns `None` if they are too many for one step.
     pub fn last_changes(&self, bytes_max: usize) -> io::Result<Option<Vec<ImportedChange>>> {
         let Some(keys) = self.last_changed_keys() else { return Ok(None) };
-        let places = keys.iter().filter_map(|key| self.places.get(key.as_bytes()));
-        if places.map(|place| place.value_bytes).sum::<usize>() > bytes_max {
+        // The size is checked before any value is read. A deleted key has no place.
+        let mut bytes = 0;
+        for key in keys {
+            if let Some(place) = self.places.get(key.as_bytes()) {
+                bytes += place.value_bytes;
+            }
+        }
+        if bytes > bytes_max {
             return Ok(None);
         }
-        let read = |key: &Key| self.last_change_of(key).map(to_change);
-        keys.iter().map(read).collect::<io::Result<_>>().map(Some)
+        let mut changes = Vec::new();
+        for key in keys {
+            changes.push(to_change(self.last_change_of(key)?));
+        }
+        Ok(Some(changes))
     }
 
     /// Reads the keys as they were at a revision that etcd has not compacted. The result has no leases or accounts.
@@ -99,18 +119,24 @@ impl EtcdSnapshot {
         let mut earlier = Self::empty(self.file.try_clone()?, self.file_bytes);
         earlier.read_keys(last)?;
         earlier.detach_keys_of(self.missing_leases.clone());
-        for change in self.logged.iter().take_while(|change| change.mod_revision <= last) {
+        for change in &self.logged {
+            if change.mod_revision > last {
+                break;
+            }
             earlier.revision = change.mod_revision;
-            match change.version {
-                0 => earlier.remove(&change.key),
-                _ => earlier.insert(change.clone()),
+            if is_delete(change) {
+                earlier.remove(&change.key);
+            } else {
+                earlier.insert(change.clone());
             }
         }
+        // A compaction may have removed all rows of this revision.
         earlier.revision = last;
         Ok(earlier)
     }
 
-    /// Returns the number and the size of the changes after a revision.
+    /// Estimates the work for the changes after a revision: returns their number, and their size in bytes. All changes from
+    /// the log count.
     pub fn measure_changes(&self, after: Revision) -> io::Result<(u64, u64)> {
         let mut count = self.logged.len() as u64;
         let mut bytes = self.logged.iter().map(|change| change.value.len() as u64).sum();
@@ -134,38 +160,47 @@ impl EtcdSnapshot {
                 return Ok(ControlFlow::Break(()));
             }
             let mut change = decode_change(row)?;
+            // The current keys have lost these leases too, and repeating the history must lead to those keys.
             if self.missing_leases.contains(&change.lease) {
                 change.lease = 0;
             }
+            // A row without a key only carries its revision.
             if !change.key.is_empty() {
                 visit(to_change(change))?;
             }
             Ok(ControlFlow::Continue(()))
         })?;
         for change in &self.logged {
-            if (after.next()..=through).contains(&revision(change.mod_revision)) {
+            let changed_at = revision(change.mod_revision);
+            if after < changed_at && changed_at <= through {
                 visit(to_change(change.clone()))?;
             }
         }
         Ok(())
     }
 
+    /// Visits the rows of the database that have a later revision than `after`.
     fn visit_rows(
         &self,
         after: Revision,
         visit: &mut dyn FnMut(Entry<'_>) -> io::Result<ControlFlow<()>>,
     ) -> io::Result<()> {
         let database = Database::open(&self.file, self.file_bytes)?;
-        database.visit_from("key", &after.next().get().to_be_bytes(), visit).map(drop)
+        // The key of a row begins with its revision.
+        let start = after.next().get().to_be_bytes();
+        database.visit_from("key", &start, visit)?;
+        Ok(())
     }
 
     /// Returns the leases, ordered by id. Their time to live starts again, as after a restart of etcd.
     pub fn restarted_leases(&self) -> Vec<ImportedLease> {
-        let restart = |(id, ttl_s): (&i64, &i64)| {
-            let ttl_ms = TTL_MIN_S.max(*ttl_s).cast_unsigned().saturating_mul(1000);
-            ImportedLease::new(convert::lease(*id), ttl_ms, ttl_ms)
-        };
-        self.leases.iter().map(restart).collect()
+        let mut leases = Vec::new();
+        for (&id, &ttl_s) in &self.leases {
+            let ttl_ms = ttl_s.max(TTL_MIN_S).cast_unsigned().saturating_mul(1000);
+            let remaining_ms = ttl_ms;
+            leases.push(ImportedLease::new(convert::lease(id), ttl_ms, remaining_ms));
+        }
+        leases
     }
 }
 

@@ -1,12 +1,18 @@
 //! [`LastChange`]: the keys that the last write to etcd has changed.
+//!
+//! A copy of the keys has no history, but a client may start a watch at the revision of the copy, and expects its
+//! changes. So an import writes them in a step of their own, if they fit into one. The current keys would show the puts
+//! of that revision, but not its deletes.
 
 use bytes::Bytes;
 use remex_model::{Import, Key, Limits};
 
+/// Gets all changes of a database in order, and keeps those of the last revision.
 #[derive(Debug, Default)]
 pub(super) struct LastChange {
     revision: i64,
     keys: Vec<Key>,
+    /// Whether `keys` lacks a key of the revision.
     is_incomplete: bool,
 }
 
@@ -32,9 +38,13 @@ impl LastChange {
 
     /// Returns the keys that the newest revision of the store has changed, or `None` if one step cannot import them.
     pub(super) fn keys_at(&self, newest: i64) -> Option<&[Key]> {
+        // The store can be ahead of its last row, for example after a compaction.
         if self.revision < newest {
             return Some(&[]);
         }
-        if self.is_incomplete { None } else { Some(&self.keys) }
+        if self.is_incomplete {
+            return None;
+        }
+        Some(&self.keys)
     }
 }

@@ -1,5 +1,11 @@
 //! [`EtcdSnapshot`]: the newest state in a database of etcd, and its history.
 //!
+//! etcd does not store its current keys. It stores one row for each change, ordered by revision, and builds an index in
+//! memory at each start. This module does the same: it reads all rows once, and keeps the [`Place`] of the newest row of
+//! each key. A replay of etcd's log can then add further changes, which stay in memory.
+//!
+//! The database has these tables, which bbolt calls buckets:
+//!
 //! | bucket | key | value |
 //! |---|---|---|
 //! | `key` | revision, `_`, number within the revision (big-endian), and `t` for a delete | `KeyValue`, or empty |
@@ -36,9 +42,13 @@ use crate::proto::{KeyValue, PrepareImportRequest};
 const BLOCK_BYTES: u64 = 512;
 const HASH_BYTES: u64 = 32;
 
+/// Length of a key in the bucket `key`, without the mark of a delete.
+const ROW_KEY_BYTES: usize = 17;
+
 /// Shortest time to live of a lease, in seconds.
 pub(super) const TTL_MIN_S: i64 = 2;
 
+/// A row of the bucket `lease`. The time to live is in seconds.
 #[derive(Clone, Message)]
 pub(crate) struct StoredLease {
     #[prost(int64, tag = 1)]
@@ -51,8 +61,10 @@ pub(crate) struct StoredLease {
 #[derive(Clone, Copy, Debug)]
 struct Place {
     offset: u64,
+    /// The length of the encoded `KeyValue`.
     bytes: usize,
     value_bytes: usize,
+    /// The CRC-32C of the value, so that a sum of all keys needs no second read.
     value_checksum: u32,
     create_revision: i64,
     mod_revision: i64,
@@ -81,6 +93,7 @@ pub struct EtcdSnapshot {
     file: File,
     /// The length of the database in the file.
     file_bytes: u64,
+    /// All current keys.
     places: BTreeMap<Box<[u8]>, Place>,
     /// The keys that come from the log. Their places have no position in the file.
     inserted: BTreeMap<Bytes, KeyValue>,
@@ -117,6 +130,7 @@ impl EtcdSnapshot {
         snapshot.read_keys(i64::MAX)?;
         let database = Database::open(&snapshot.file, file_bytes)?;
         database.visit("meta", &mut |entry| {
+            // An unfinished compaction counts too, because it may have removed some rows already.
             if matches!(entry.key, b"scheduledCompactRev" | b"finishedCompactRev") {
                 snapshot.compacted = snapshot.compacted.max(revision_of(entry.value)?);
             }
@@ -130,9 +144,7 @@ impl EtcdSnapshot {
         snapshot.accounts = Accounts::read(&database)?;
         // A compaction may have removed the last revisions, if they only deleted keys.
         snapshot.revision = snapshot.revision.max(snapshot.compacted).max(1);
-        let named = snapshot.places.values().map(|place| place.lease);
-        let missing = named.filter(|id| *id != 0 && !snapshot.leases.contains_key(id)).collect();
-        snapshot.detach_keys_of(missing);
+        snapshot.detach_keys_of(snapshot.find_missing_leases());
         Ok(snapshot)
     }
 
@@ -158,7 +170,8 @@ impl EtcdSnapshot {
         let file = self.file.try_clone()?;
         let database = Database::open(&file, self.file_bytes)?;
         let mut previous = Vec::new();
-        let has_keys = database.visit_from("key", &[], &mut |entry| {
+        let has_bucket = database.visit_from("key", &[], &mut |entry| {
+            // A later row replaces an earlier one, so damage that changes their order would bring old values back.
             if entry.key <= &previous[..] {
                 return Err(damaged("its revisions are not in order"));
             }
@@ -168,15 +181,22 @@ impl EtcdSnapshot {
                 return Ok(ControlFlow::Break(()));
             }
             self.revision = change.mod_revision;
-            let place =
-                (change.version > 0).then(|| Place::of(&change, entry.offset, entry.value.len()));
-            self.note_change(&change.key, place);
+            if is_delete(&change) {
+                self.note_change(&change.key, None);
+            } else {
+                let place = Place::of(&change, entry.offset, entry.value.len());
+                self.note_change(&change.key, Some(place));
+            }
             Ok(ControlFlow::Continue(()))
         })?;
-        if has_keys { Ok(()) } else { Err(damaged("it is the database of another program")) }
+        // Other programs use bbolt too, but even an empty etcd has this bucket.
+        if !has_bucket {
+            return Err(damaged("it is the database of another program"));
+        }
+        Ok(())
     }
 
-    /// Applies a put or a delete at the revision of the store.
+    /// Applies a put, or without a place a delete, at the revision of the store.
     fn note_change(&mut self, key: &[u8], place: Option<Place>) {
         let old = match place {
             Some(place) => self.places.insert(key.into(), place),
@@ -187,9 +207,23 @@ impl EtcdSnapshot {
         self.last_change.note(self.revision, Bytes::copy_from_slice(key), place.is_none());
     }
 
+    /// Returns the leases that current keys name, but that do not exist.
+    fn find_missing_leases(&self) -> BTreeSet<i64> {
+        let mut missing = BTreeSet::new();
+        for place in self.places.values() {
+            if place.lease != 0 && !self.leases.contains_key(&place.lease) {
+                missing.insert(place.lease);
+            }
+        }
+        missing
+    }
+
+    /// Turns the keys of these leases into keys without a lease, because they never expire in etcd either.
     fn detach_keys_of(&mut self, missing_leases: BTreeSet<i64>) {
-        for place in self.places.values_mut().filter(|it| missing_leases.contains(&it.lease)) {
-            place.lease = 0;
+        for place in self.places.values_mut() {
+            if missing_leases.contains(&place.lease) {
+                place.lease = 0;
+            }
         }
         self.missing_leases = missing_leases;
     }
@@ -201,7 +235,11 @@ impl EtcdSnapshot {
 
     /// Returns the id of a lease that Remex cannot keep.
     pub fn find_negative_lease(&self) -> Option<i64> {
-        self.leases.keys().next().copied().filter(|id| *id <= 0)
+        let (&lowest, _) = self.leases.first_key_value()?;
+        if lowest > 0 {
+            return None;
+        }
+        Some(lowest)
     }
 
     /// Returns the number of keys.
@@ -219,6 +257,7 @@ impl EtcdSnapshot {
             needs.value_bytes_max = needs.value_bytes_max.max(place.value_bytes as u64);
             needs.entry_bytes_max = needs.entry_bytes_max.max(entry_bytes as u64);
         }
+        // An import also writes the deletes of the last revision, whose keys no longer exist.
         for key in self.last_changed_keys().unwrap_or_default() {
             needs.key_chars_max = needs.key_chars_max.max(key.chars() as u64);
         }
@@ -234,8 +273,8 @@ impl EtcdSnapshot {
     pub(super) fn last_change_of(&self, key: &Key) -> io::Result<KeyValue> {
         let key = key.bytes().clone();
         let end = [&key[..], &[0]].concat();
-        let found = self.range(&key, Some(end)).next().transpose()?;
-        Ok(found.unwrap_or(KeyValue { key, mod_revision: self.revision, ..KeyValue::default() }))
+        let current = self.range(&key, Some(end)).next();
+        current.unwrap_or_else(|| Ok(delete_of(key, self.revision)))
     }
 
     /// Reads the keys in order.
@@ -251,16 +290,23 @@ impl EtcdSnapshot {
     ) -> impl Iterator<Item = io::Result<KeyValue>> {
         let places = self.places.range::<[u8], _>((Bound::Included(start), Bound::Unbounded));
         let is_inside = move |key: &[u8]| end.as_deref().is_none_or(|end| key < end);
-        places.take_while(move |(key, _)| is_inside(key)).map(|(key, place)| {
-            if let Some(kv) = self.inserted.get(&key[..]) {
-                return Ok(kv.clone());
-            }
-            let mut bytes = vec![0; place.bytes];
-            self.file.read_exact_at(&mut bytes, place.offset)?;
-            let found = KeyValue::decode(Bytes::from(bytes)).ok().filter(|kv| kv.key == key[..]);
-            let kv = found.ok_or_else(|| damaged("it has changed during the import"))?;
-            Ok(KeyValue { lease: place.lease, ..kv })
-        })
+        let inside = places.take_while(move |(key, _)| is_inside(key));
+        inside.map(|(key, place)| self.read_record(key, place))
+    }
+
+    /// Reads a current key with its value.
+    fn read_record(&self, key: &[u8], place: &Place) -> io::Result<KeyValue> {
+        if let Some(kv) = self.inserted.get(key) {
+            return Ok(kv.clone());
+        }
+        let mut bytes = vec![0; place.bytes];
+        self.file.read_exact_at(&mut bytes, place.offset)?;
+        match KeyValue::decode(Bytes::from(bytes)) {
+            // The row still names a lease from which the key was detached.
+            Ok(kv) if kv.key == key => Ok(KeyValue { lease: place.lease, ..kv }),
+            // The row was valid at the first read, so another process has written to the file.
+            _ => Err(damaged("it has changed during the import")),
+        }
     }
 
     /// Returns the keys that have a lease, each after its id.
@@ -269,71 +315,103 @@ impl EtcdSnapshot {
         leased.map(|(key, place)| (place.lease, Bytes::copy_from_slice(key)))
     }
 
-    /// Adds or replaces a key in memory.
+    /// Adds or replaces a key in memory. The caller must first set `revision` to that of the change.
     pub(super) fn insert(&mut self, kv: KeyValue) {
         self.note_change(&kv.key, Some(Place::of(&kv, 0, 0)));
         self.inserted.insert(kv.key.clone(), kv.clone());
         self.logged.push(kv);
     }
 
-    /// Removes a key in memory.
+    /// Removes a key in memory. The caller must first set `revision` to that of the change.
     pub(super) fn remove(&mut self, key: &[u8]) {
         self.note_change(key, None);
         self.inserted.remove(key);
-        let key = Bytes::copy_from_slice(key);
-        self.logged.push(KeyValue { key, mod_revision: self.revision, ..KeyValue::default() });
+        self.logged.push(delete_of(Bytes::copy_from_slice(key), self.revision));
     }
 }
 
-/// Decodes a row of the bucket `key`. A delete has the version 0. One of the empty key only carries its revision.
+/// Returns the change that deletes a key. As in the events of etcd, it has the version 0.
+fn delete_of(key: Bytes, revision: i64) -> KeyValue {
+    KeyValue { key, mod_revision: revision, ..KeyValue::default() }
+}
+
+fn is_delete(change: &KeyValue) -> bool {
+    change.version == 0
+}
+
+/// Decodes a row of the bucket `key`. A row that only carries its revision becomes a delete of the empty key.
 fn decode_change(entry: Entry<'_>) -> io::Result<KeyValue> {
     let revision = revision_of(entry.key)?;
-    // A restore with `--bump-revision` adds such an entry.
-    let is_blank = entry.value.is_empty() && entry.key.ends_with(&[0; 8]);
     let kv: KeyValue = decode(entry.value)?;
-    if is_blank || entry.key.get(17) == Some(&b't') {
-        return Ok(KeyValue { key: kv.key, mod_revision: revision, ..KeyValue::default() });
+    // A restore with `--bump-revision` adds an empty row, as the first one of its revision.
+    let is_blank = entry.value.is_empty() && entry.key.ends_with(&[0; 8]);
+    let is_tombstone = entry.key.get(ROW_KEY_BYTES) == Some(&b't');
+    if is_blank || is_tombstone {
+        return Ok(delete_of(kv.key, revision));
     }
-    let is_created = (1..=revision).contains(&kv.create_revision) && kv.version > 0;
-    if kv.key.is_empty() || kv.mod_revision != revision || !is_created {
+    // Rows have no checksum, so this is the only way to notice damage in a file without a hash.
+    let is_valid_put = !kv.key.is_empty()
+        && kv.mod_revision == revision
+        && (1..=revision).contains(&kv.create_revision)
+        && kv.version > 0;
+    if !is_valid_put {
         return Err(damaged(format!("the key of the revision {revision} is invalid")));
     }
     Ok(kv)
 }
 
+/// Returns the revision with which these bytes begin.
 fn revision_of(bytes: &[u8]) -> io::Result<i64> {
-    let revision = bytes.first_chunk().map(|revision| u64::from_be_bytes(*revision));
-    let revision = revision.filter(|revision| *revision <= Import::REVISION_MAX.get());
-    revision.map(u64::cast_signed).ok_or_else(|| damaged("it has an invalid revision"))
+    let invalid = || damaged("it has an invalid revision");
+    let revision = u64::from_be_bytes(*bytes.first_chunk().ok_or_else(invalid)?);
+    if revision > Import::REVISION_MAX.get() {
+        return Err(invalid());
+    }
+    Ok(revision.cast_signed())
 }
 
 /// Checks the format of the file, and its hash if it has one. Returns the length of the database.
-fn check_hash(mut file: &File) -> io::Result<u64> {
-    let (length, mut start) = (file.metadata()?.len(), [0; bolt::START_BYTES]);
+fn check_hash(file: &File) -> io::Result<u64> {
+    let length = file.metadata()?.len();
+    // For a shorter file, the zeros fail the check.
+    let mut start = [0; bolt::START_BYTES];
     if length >= start.len() as u64 {
         file.read_exact_at(&mut start, 0)?;
     }
     if !bolt::is_start(&start) {
         return Err(damaged("it does not have the format of etcd"));
     }
+    // Only the length tells the database of a member from a snapshot, which ends with a hash.
     match length % BLOCK_BYTES {
-        0 => return Ok(length),
-        HASH_BYTES => {}
-        _ => return Err(damaged(format!("it is incomplete: {length} bytes are no valid length"))),
+        0 => Ok(length),
+        HASH_BYTES => {
+            let database_bytes = length - HASH_BYTES;
+            compare_hash(file, database_bytes)?;
+            Ok(database_bytes)
+        }
+        _ => Err(damaged(format!("it is incomplete: {length} bytes are no valid length"))),
     }
+}
+
+/// Checks that the database at the start of a file has the SHA-256 that follows it.
+fn compare_hash(mut file: &File, database_bytes: u64) -> io::Result<()> {
     file.rewind()?;
-    let (mut input, mut hash) = (file.take(length - HASH_BYTES), Sha256::new());
+    let mut database = file.take(database_bytes);
+    let mut hash = Sha256::new();
     let mut buffer = vec![0; 256 * 1024];
-    while let count @ 1.. = input.read(&mut buffer)? {
+    loop {
+        let count = database.read(&mut buffer)?;
+        if count == 0 {
+            break;
+        }
         hash.update(&buffer[..count]);
     }
     let mut stored = [0; 32];
     file.read_exact(&mut stored)?;
-    if hash.finalize()[..] == stored {
-        Ok(length - HASH_BYTES)
-    } else {
-        Err(damaged("its SHA-256 is wrong"))
+    if hash.finalize()[..] != stored {
+        return Err(damaged("its SHA-256 is wrong"));
     }
+    Ok(())
 }
 
 #[cfg(test)]

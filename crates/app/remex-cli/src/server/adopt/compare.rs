@@ -1,4 +1,7 @@
 //! Reads the result of a conversion back, and compares it with etcd.
+//!
+//! The swap only compares a sum of the keys, which is computed while they are written. A rehearsal has the time to prove
+//! that the engine also returns every key as etcd has it.
 
 use std::io;
 
@@ -14,27 +17,30 @@ pub(super) fn keys(
     etcd: &EtcdSnapshot,
     progress: &Progress,
 ) -> io::Result<()> {
-    let mut expected = etcd.current();
+    // Both sides are ordered by key, so one pass finds changed, surplus and missing keys.
+    let mut etcd_keys = etcd.current();
     let mut after = None;
     loop {
         progress.check_canceled()?;
-        let page = conversion.keys_after(after.take(), false)?;
+        let page = conversion.keys_after(after, false)?;
+        let Some(last) = page.last() else { break };
+        after = Some(last.key.clone());
         for item in page {
-            let wanted = expected.next().transpose()?;
-            if wanted.is_none_or(|it| it.key != item.key || it.record != Some(item.record)) {
+            let Some(expected) = etcd_keys.next() else { return Err(other_key(&item.key)) };
+            let expected = expected?;
+            if expected.key != item.key || expected.record != Some(item.record) {
                 return Err(other_key(&item.key));
             }
-            after = Some(item.key);
-        }
-        if after.is_none() {
-            break;
         }
     }
-    match expected.next().transpose()? {
-        Some(missing) => Err(other_key(&missing.key)),
-        None if conversion.revision() != etcd.newest() => Err(differs("the revision")),
-        None => Ok(()),
+    if let Some(missing) = etcd_keys.next() {
+        return Err(other_key(&missing?.key));
     }
+    // The keys do not show the revision of the store if the last writes were deletes.
+    if conversion.revision() != etcd.newest() {
+        return Err(differs("the revision"));
+    }
+    Ok(())
 }
 
 /// Compares the leases, the accounts and the members.
@@ -56,13 +62,14 @@ pub(super) fn tables(
     if membership.len() != origin.members.len() {
         return Err(differs("the number of members"));
     }
+    // Names are not compared, because the options of a node can give it another one.
     for (member, role) in &origin.members {
-        let is_voter = *role == MemberRole::Voter;
-        let is_equal = membership.get(member.id).is_some_and(|(found, role)| {
-            found.peer_address == member.peer_address && (role == VotingRole::Voter) == is_voter
-        });
-        if !is_equal {
-            return Err(differs(&format!("the member {}", member.id)));
+        let other_member = || differs(&format!("the member {}", member.id));
+        let (adopted, adopted_role) = membership.get(member.id).ok_or_else(other_member)?;
+        let was_voter = *role == MemberRole::Voter;
+        let is_voter = adopted_role == VotingRole::Voter;
+        if adopted.peer_address != member.peer_address || is_voter != was_voter {
+            return Err(other_member());
         }
     }
     Ok(())

@@ -1,9 +1,17 @@
 //! Brings a [`Conversion`] to the state of etcd. The check, the preparation and the swap all use this one path.
 //!
-//! It has two steps, and each does only what the conversion still lacks:
+//! Three revisions of etcd divide the work:
 //!
-//! 1. If the conversion is older than etcd's history, copy the keys with which that history begins.
-//! 2. Repeat each later revision under its own number.
+//! ```text
+//! ... compacted ... | oldest ... in the database ... | newest_stored ... only in the log ... | newest
+//! ```
+//!
+//! 1. If the conversion is older than `oldest`, *copy* the keys as they were at that revision. A copy has no history.
+//! 2. *Repeat* each revision up to `newest_stored` under its own number, which builds the history.
+//! 3. Repeat the revisions up to `newest` too, but only in memory, because etcd may never have committed them.
+//!
+//! An earlier run may have prepared a part, so each phase does only what the conversion still lacks. The conversion
+//! gets its changes in *steps* ([`Import`]), and writes to the disk only between two steps.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -21,7 +29,8 @@ const STEP_CHANGES: usize = 64;
 /// The first revision of the history is one step, so that a watch can start with it. A larger one is only copied.
 const FIRST_REVISION_BYTES_MAX: usize = 32 << 20;
 
-/// A conversion, and what is needed to begin it again.
+/// A conversion, and what is needed to begin it again. The methods that may do so take `self`, because the engine must be
+/// closed before its files are deleted.
 #[derive(Debug)]
 pub(super) struct Converter {
     pub(super) conversion: Conversion,
@@ -34,6 +43,7 @@ impl Converter {
     pub(super) fn open(folder: &Path, node: &Config, progress: &Progress) -> io::Result<Self> {
         let conversion = match Conversion::open(folder, node) {
             Ok(conversion) => conversion,
+            // Prepared data only saves time, so its damage must not stop a swap.
             Err(error) if Conversion::stored_bytes(folder)? > 0 => {
                 progress.say(&format!("cannot continue with the prepared data: {error}"));
                 Conversion::remove(folder)?;
@@ -53,6 +63,7 @@ impl Converter {
         if !self.is_part_of(etcd)? {
             self = self.discard(progress)?;
         }
+        // Otherwise the history begins within the log, and `add_log` must copy the keys.
         if etcd.oldest() <= etcd.newest_stored() {
             self.advance(etcd, etcd.newest_stored(), progress)?;
         }
@@ -61,7 +72,7 @@ impl Converter {
 
     /// After [`Converter::convert_stored`], adds the writes in etcd's log, and proves that the keys are those of etcd.
     ///
-    /// `before_log` runs when the conversion has everything that may be kept if this member's log does not count.
+    /// `before_log` runs just before the changes begin to stay in memory, so it is the last chance to write to the disk.
     pub(super) fn convert_all(
         mut self,
         etcd: &EtcdSnapshot,
@@ -80,12 +91,14 @@ impl Converter {
         Err(io::Error::other("the converted keys differ from those of etcd"))
     }
 
+    /// Repeats the revisions that are only in etcd's log. Returns the sum of the resulting keys.
     fn add_log(
         &mut self,
         etcd: &EtcdSnapshot,
         progress: &Progress,
         before_log: fn(&mut Conversion) -> io::Result<()>,
     ) -> io::Result<KeySum> {
+        // A copy of all keys may not fit into memory, so it must come before `hold`.
         if self.conversion.revision() < etcd.oldest() {
             self.advance(etcd, etcd.oldest(), progress)?;
         }
@@ -102,17 +115,19 @@ impl Converter {
         if revision > etcd.newest_stored() {
             return Ok(false);
         }
+        // etcd no longer has the changes to compare. The sum of the keys still checks the result.
         if revision <= etcd.oldest() {
             return Ok(true);
         }
         let mut is_equal = true;
-        etcd.visit_changes(Revision(revision.get() - 1), revision, &mut |change| {
+        etcd.visit_changes(previous(revision), revision, &mut |change| {
             is_equal &= self.conversion.get(&change.key)? == change.record;
             Ok(())
         })?;
         Ok(is_equal)
     }
 
+    /// Deletes the conversion, and begins with an empty one.
     fn discard(self, progress: &Progress) -> io::Result<Self> {
         progress
             .say("the prepared data does not belong to the present data of etcd, and is replaced");
@@ -122,6 +137,7 @@ impl Converter {
         Self::open(&folder, &node, progress)
     }
 
+    /// Brings the conversion to the revision `through`, which must not be before etcd's history.
     fn advance(
         &mut self,
         etcd: &EtcdSnapshot,
@@ -133,49 +149,63 @@ impl Converter {
             return Ok(());
         }
         let (changes, change_bytes) = etcd.measure_changes(prepared.max(etcd.oldest()))?;
-        if prepared < etcd.oldest() {
-            let mut first = etcd.as_of(etcd.oldest())?;
-            let last_changes = first.last_changes(FIRST_REVISION_BYTES_MAX)?;
-            // The changes of the first revision come last, so the copy before them has the revision before.
-            let copied = match last_changes {
-                Some(_) => Revision(first.newest().get() - 1),
-                None => first.newest(),
-            };
-            self.keep_equal_keys(&mut first, copied)?;
-            let key_bytes: usize = first.outlines().map(|key| key.value_bytes).sum();
-            progress.begin(prepared, first.keys() + changes, key_bytes as u64 + change_bytes);
-            self.copy_keys(&first, copied, progress)?;
-            if let Some(changes) = last_changes {
-                // After an empty copy, the store would not know that the revision has no changes.
-                let is_copy = !changes.is_empty();
-                self.conversion.apply(&step(first.newest(), is_copy, changes))?;
-            }
-        } else {
+        if prepared >= etcd.oldest() {
             progress.begin(prepared, changes, change_bytes);
+            return self.repeat(etcd, through, progress);
         }
+
+        // etcd lacks the revisions that follow the prepared one, so the conversion jumps to the start of the history.
+        let mut first = etcd.as_of(etcd.oldest())?;
+        // A watch can start at this revision only if its changes get a step of their own. The copy of all other keys
+        // then has the revision before it.
+        let last_changes = first.last_changes(FIRST_REVISION_BYTES_MAX)?;
+        let copy_revision = match last_changes {
+            Some(_) => previous(first.newest()),
+            None => first.newest(),
+        };
+        // This comes before the estimate, because it reduces `first` to the keys that must be copied.
+        self.reconcile_prepared_keys(&mut first, copy_revision)?;
+        let key_bytes: usize = first.outlines().map(|key| key.value_bytes).sum();
+        progress.begin(prepared, first.keys() + changes, key_bytes as u64 + change_bytes);
+        self.copy_keys(&first, copy_revision, progress)?;
+        if let Some(changes) = last_changes {
+            // After an empty copy, the store would not know that the revision has no changes.
+            let step = if changes.is_empty() {
+                history_step(first.newest())
+            } else {
+                copy_step(first.newest(), changes)
+            };
+            self.conversion.apply(&step)?;
+        }
+        // `first` has the names of all keys in memory.
+        drop(first);
         self.repeat(etcd, through, progress)
     }
 
-    /// Deletes the keys that `first` lacks, because etcd may have compacted their deletes. Leaves only those in `first` that
-    /// must be copied. Reads no value.
-    fn keep_equal_keys(&mut self, first: &mut EtcdSnapshot, revision: Revision) -> io::Result<()> {
-        // The store could take the step that raises its revision for all changes of that revision.
-        self.conversion.apply(&step(revision, true, Vec::new()))?;
+    /// Compares the keys that an earlier run has prepared with those in `first`, without reading a value. Deletes surplus
+    /// keys from the conversion, and removes equal keys from `first`, so that they are not copied again.
+    fn reconcile_prepared_keys(
+        &mut self,
+        first: &mut EtcdSnapshot,
+        revision: Revision,
+    ) -> io::Result<()> {
+        // An empty step raises the revision first. The store could mistake a step with keys that does so for the
+        // complete changes of that revision, and let a watch start there.
+        self.conversion.apply(&copy_step(revision, Vec::new()))?;
         let mut after = None;
         loop {
             let page = self.conversion.keys_after(after, true)?;
             let Some(last) = page.last() else { return Ok(()) };
             after = Some(last.key.clone());
             for item in page {
-                match first.outline(item.key.as_bytes()) {
-                    Some(wanted) if has_revisions(&item.record, wanted) => {
-                        first.skip(item.key.as_bytes())
-                    }
-                    Some(_) => {}
-                    None => {
-                        let delete = ImportedChange::new(item.key, revision, None);
-                        self.conversion.apply(&step(revision, true, vec![delete]))?;
-                    }
+                let Some(wanted) = first.outline(item.key.as_bytes()) else {
+                    // etcd has deleted the key, and a compaction has removed that delete from its history.
+                    let delete = ImportedChange::new(item.key, revision, None);
+                    self.conversion.apply(&copy_step(revision, vec![delete]))?;
+                    continue;
+                };
+                if matches_outline(&item.record, wanted) {
+                    first.skip(item.key.as_bytes());
                 }
             }
         }
@@ -188,10 +218,11 @@ impl Converter {
         revision: Revision,
         progress: &Progress,
     ) -> io::Result<()> {
-        let mut pending = step(revision, true, Vec::new());
+        let mut pending = copy_step(revision, Vec::new());
         for change in first.current() {
             let change = change?;
             progress.count(&change)?;
+            // The caller applies the later changes in their own step.
             if change.revision <= revision {
                 pending.changes.push(change);
             }
@@ -202,17 +233,19 @@ impl Converter {
         self.apply_pending(&mut pending)
     }
 
-    /// Repeats the revisions after that of the conversion. A step has only whole revisions.
+    /// Repeats the revisions after that of the conversion, up to `through`.
     fn repeat(
         &mut self,
         etcd: &EtcdSnapshot,
         through: Revision,
         progress: &Progress,
     ) -> io::Result<()> {
-        let mut pending = step(self.conversion.revision(), false, Vec::new());
+        let mut pending = history_step(self.conversion.revision());
         etcd.visit_changes(self.conversion.revision(), through, &mut |change| {
             progress.count(&change)?;
-            if change.revision > pending.revision && pending.changes.len() >= STEP_CHANGES {
+            // A step has only whole revisions, because a later run continues after the last revision on the disk.
+            let begins_revision = change.revision > pending.revision;
+            if begins_revision && pending.changes.len() >= STEP_CHANGES {
                 self.apply_pending(&mut pending)?;
             }
             pending.revision = change.revision;
@@ -229,15 +262,28 @@ impl Converter {
     }
 }
 
-fn step(revision: Revision, is_copy: bool, changes: Vec<ImportedChange>) -> Import {
+/// Returns a step whose keys keep their own, older revisions. The history then begins at `revision`.
+fn copy_step(revision: Revision, changes: Vec<ImportedChange>) -> Import {
     let mut step = Import::default();
     step.revision = revision;
-    step.is_copy = is_copy;
+    step.is_copy = true;
     step.changes = changes;
     step
 }
 
-fn has_revisions(record: &Record, wanted: KeyOutline<'_>) -> bool {
+/// Returns an empty step that continues the history up to `revision`.
+fn history_step(revision: Revision) -> Import {
+    let mut step = Import::default();
+    step.revision = revision;
+    step
+}
+
+fn previous(revision: Revision) -> Revision {
+    Revision(revision.get() - 1)
+}
+
+/// Returns whether a record comes from the same write as a key of etcd, so that the values need no comparison.
+fn matches_outline(record: &Record, wanted: KeyOutline<'_>) -> bool {
     record.mod_revision == wanted.mod_revision
         && record.create_revision == wanted.create_revision
         && record.version == wanted.version

@@ -7,9 +7,17 @@
 //! proxy       keeps etcd from starting on its outdated files
 //! ```
 //!
-//! This module decides what the directory allows, and [`swap`] creates the data directory. [`rehearse`] does the same
-//! work before the swap: both use [`convert`] for the keys, and [`tables`] for the rest. [`outdated`] makes sure that
-//! neither store serves data that the other one has superseded.
+//! This module checks the directory and reads the files of etcd. Its submodules do the rest:
+//!
+//! | module | task |
+//! |---|---|
+//! | [`swap`] | the first start after etcd has stopped: agrees with the other members, and creates `remex/` |
+//! | [`rehearse`] | `--check` and `--prepare`: the same conversion, while etcd may still run |
+//! | [`convert`], [`tables`] | convert the keys, and the leases and accounts, for both |
+//! | [`compare`] | reads the result of a rehearsal back |
+//! | [`outdated`] | makes sure that neither store serves data that the other one has superseded |
+//!
+//! Invariant: the content of `member/` never changes, so the operator can go back to etcd.
 
 mod compare;
 mod convert;
@@ -44,12 +52,14 @@ pub(crate) const FOLDER: &str = "remex";
 const DATABASE: &str = "member/snap/db";
 const LOG: &str = "member/wal";
 
+/// The remedy for missing files of etcd.
 const SAME_DIRECTORIES: &str =
     "use the same --data-dir and --wal-dir as etcd, and check that their disks are mounted";
 
 const OLD_KEYS: &str = "etcd has keys of the old API v2, which Remex does not adopt; if a program \
     still needs them, move it to the API v3 first (to list them: ETCDCTL_API=2 etcdctl ls -r)";
 
+/// The remedy for log entries that only etcd can apply. It makes etcd write them to its database.
 const FLUSH: &str = "start etcd again on all members, write any key, and stop the members with \
     SIGTERM before you start Remex";
 
@@ -68,14 +78,15 @@ pub(crate) struct Adoption {
 #[derive(Debug)]
 struct Found {
     origin: Origin,
-    /// A failure matters only on the member whose data is chosen.
+    /// The keys, leases and accounts. A failure matters only on the member with the newest log, because the others can
+    /// fetch the data from there.
     state: Result<EtcdSnapshot, Failure>,
-    /// What the swap leaves behind, apart from accounts.
+    /// A warning about data that the swap leaves behind, apart from accounts.
     loss: Option<&'static str>,
 }
 
 impl Adoption {
-    /// Returns `None` if the node starts as usual. Once a directory is adopted, it needs no request.
+    /// Returns the adoption that a start must run or continue, or `None` if the node starts as usual.
     pub(crate) fn find(
         data_dir: &Path,
         wal_dir: Option<&Path>,
@@ -86,6 +97,7 @@ impl Adoption {
         let is_complete = contents == Contents::Adopted;
         let adoption =
             Self { data_dir: data_dir.to_owned(), wal_dir, is_complete, is_forced: false };
+        // The disk with the database may not be mounted, and a usual start would then serve an empty store.
         if contents == Contents::Nothing && !adoption.list_log_files()?.is_empty() {
             let cause = format!(
                 "its log is in {}, but its database is missing",
@@ -93,11 +105,14 @@ impl Adoption {
             );
             return Err(adoption.refuse(cause).remedy(SAME_DIRECTORIES));
         }
-        let adopts = is_complete || (is_requested && contents == Contents::Etcd);
-        Ok(adopts.then_some(adoption))
+        // Only the first start needs `--adopt`.
+        if is_complete || (is_requested && contents == Contents::Etcd) {
+            return Ok(Some(adoption));
+        }
+        Ok(None)
     }
 
-    /// Returns the settings with the data directory that a start opens first.
+    /// Returns the settings with the data directory that a start opens first: `remex.new` until the swap is complete.
     pub(crate) fn first_config(&self, node: &Config) -> Config {
         let mut config = node.clone();
         if !self.is_complete {
@@ -109,6 +124,7 @@ impl Adoption {
     /// Creates the data directory of the node if necessary. Returns a lock that keeps etcd from opening its database.
     pub(crate) async fn run(&self, server: &Server) -> Result<Option<File>, Failure> {
         self.check_readable(&self.data_dir.join(DATABASE))?;
+        // The lock comes before any read, because the other members rely on what this node reports about its data.
         let lock = self.lock().map_err(|error| match error {
             TryLockError::WouldBlock => self.refuse("etcd still runs").remedy("stop it first"),
             TryLockError::Error(error) => self.unreadable(error),
@@ -119,11 +135,13 @@ impl Adoption {
             self.check_vacant()?;
             tracing::info!(path = %self.data_dir.display(), "reading the data of etcd");
             let this = self.clone();
-            let found =
-                tokio::task::spawn_blocking(move || this.read()).await.map_err(failed)??;
+            let reading = tokio::task::spawn_blocking(move || this.read());
+            let found = reading.await.map_err(failed)??;
             self.check_current(&found.origin)?;
             Box::pin(swap::run(self, found, server)).await?;
         }
+        // This follows the swap, so that etcd can start again after a failed one. Every start repeats it, because the
+        // node may have crashed just before this line.
         self.mark_outdated()?;
         self.close_to_others()?;
         Ok(lock)
@@ -133,17 +151,18 @@ impl Adoption {
     /// closes only its own folder.
     fn close_to_others(&self) -> Result<(), Inaccessible> {
         let names = lookup::list_contents(&self.data_dir)?;
-        let is_shared = names
-            .iter()
-            .any(|name| !["member", FOLDER, outdated::GUARD].iter().any(|own| name == own));
-        // Other programs must still reach their files.
+        let own_names = ["member", FOLDER, outdated::GUARD];
+        let is_shared = names.iter().any(|name| own_names.iter().all(|own| name != own));
+        // Other programs must still reach their files in a shared directory.
         let folder = if is_shared { self.data_dir.join("member") } else { self.data_dir.clone() };
         let Some(found) = lookup::find(&folder)? else { return Ok(()) };
         let mode = found.permissions().mode();
         let private = mode & !0o077;
-        // Only the owner can change the mode, and a volume of Kubernetes belongs to root.
-        let has_changed = private != mode
-            && fs::set_permissions(&folder, Permissions::from_mode(private)).is_ok();
+        if private == mode {
+            return Ok(());
+        }
+        // A failure is no error, because only the owner can change the mode, and a volume of Kubernetes belongs to root.
+        let has_changed = fs::set_permissions(&folder, Permissions::from_mode(private)).is_ok();
         // After an adoption by release 0.4, the node logs the same for its own folder.
         if has_changed && !self.is_complete {
             tracing::info!(path = %folder.display(), "closed the directory of etcd to other users, with the mode 0700");
@@ -151,6 +170,7 @@ impl Adoption {
         Ok(())
     }
 
+    /// Checks that the swap can give the data directory its final name. Otherwise it would fail only at its very end.
     fn check_vacant(&self) -> Result<(), Failure> {
         lookup::check_access(&self.data_dir, Need::Write)?;
         let folder = self.data_dir.join(FOLDER);
@@ -174,6 +194,7 @@ impl Adoption {
             .map_err(|error| error.within(&self.wal_dir).within(&self.data_dir.join("member")))
     }
 
+    /// Returns the files `*.wal` of etcd, or none if their directory does not exist.
     fn list_log_files(&self) -> Result<Vec<PathBuf>, Inaccessible> {
         self.check_readable(&self.wal_dir)?;
         if !lookup::is_dir(&self.wal_dir)? {
@@ -186,17 +207,24 @@ impl Adoption {
     }
 
     fn check_log_readable(&self) -> Result<(), Inaccessible> {
-        self.list_log_files()?.iter().try_for_each(|file| self.check_readable(file))
+        for file in self.list_log_files()? {
+            self.check_readable(&file)?;
+        }
+        Ok(())
     }
 
-    /// A running etcd has an exclusive lock on its database.
+    /// Locks the database of etcd until the returned file is closed. Returns `None` if the database does not exist.
     fn lock(&self) -> Result<Option<File>, TryLockError> {
         let path = self.data_dir.join(DATABASE);
-        if !lookup::is_file(&path).map_err(|error| TryLockError::Error(error.into()))? {
+        let exists = lookup::is_file(&path).map_err(|error| TryLockError::Error(error.into()))?;
+        // The operator may delete the files of etcd after the swap.
+        if !exists {
             return Ok(None);
         }
         let file = File::open(path).map_err(TryLockError::Error)?;
-        file.try_lock_shared().map(|()| Some(file))
+        // etcd takes an exclusive lock. So this fails while etcd runs, and afterwards keeps it from starting.
+        file.try_lock_shared()?;
+        Ok(Some(file))
     }
 
     fn check_log(&self) -> Result<(), Failure> {
@@ -208,14 +236,17 @@ impl Adoption {
         Ok(())
     }
 
+    /// Reads the files of a stopped etcd.
     fn read(&self) -> Result<Found, Failure> {
         self.check_log()?;
         let member = EtcdMember::read(&self.data_dir.join(DATABASE), &self.wal_dir);
         self.examine(member.map_err(|error| self.unreadable(error))?)
     }
 
+    /// Reads the keys of a member, and describes it for the agreement with the others.
     fn examine(&self, member: EtcdMember) -> Result<Found, Failure> {
-        if member.members.iter().all(|(listed, _)| listed.id != member.id) {
+        let is_listed = member.members.iter().any(|(listed, _)| listed.id == member.id);
+        if !is_listed {
             return Err(self
                 .refuse("this member was removed, or has not finished joining")
                 .remedy(
@@ -227,18 +258,21 @@ impl Adoption {
         let EtcdMember { cluster, id, members, term, last, applied, .. } = member;
         // All restored directories have the same log, so only the revision distinguishes them.
         let revision = state.as_ref().map_or(0, EtcdSnapshot::revision);
+        let (last_term, last_index) = last;
+        // Later starts compare this text with a stored one, so its format must stay.
         let fingerprint = format!(
-            "cluster {cluster}, member {id}, term {}, entry {}, revision {revision}\n",
-            last.0, last.1
+            "cluster {cluster}, member {id}, term {last_term}, entry {last_index}, revision {revision}\n"
         );
         let offer = Offer { last, applied, term };
         let mut origin = Origin { cluster, id, members, offer, fingerprint };
         if self.is_forced && !self.is_complete {
             force::keep_only_own(&mut origin);
         }
-        Ok(Found { origin, state, loss: has_old_keys.then_some(OLD_KEYS) })
+        let loss = if has_old_keys { Some(OLD_KEYS) } else { None };
+        Ok(Found { origin, state, loss })
     }
 
+    /// Returns the path of a file in the directory of etcd, in a form that the operator can paste into a shell.
     fn quote(&self, name: &str) -> String {
         shell::quoted(&self.data_dir.join(name).to_string_lossy())
     }
@@ -248,6 +282,7 @@ impl Adoption {
         Failure::new(Exit::Protected, format!("cannot adopt the data of etcd in {path}: {cause}"))
     }
 
+    /// Explains an error of the conversion.
     fn not_converted(&self, error: &io::Error) -> Failure {
         if error.kind() == io::ErrorKind::StorageFull {
             return self
@@ -258,6 +293,7 @@ impl Adoption {
             .remedy("the files of etcd are unchanged, so try again, or keep running etcd")
     }
 
+    /// Explains an error from reading the files of etcd.
     fn unreadable(&self, error: io::Error) -> Failure {
         self.refuse(&error).remedy(match error.kind() {
             io::ErrorKind::NotFound => SAME_DIRECTORIES,

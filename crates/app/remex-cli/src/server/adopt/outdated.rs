@@ -1,7 +1,17 @@
 //! Notices when the files of etcd or those of Remex are outdated.
 //!
-//! The content of etcd's files decides, because a copy changes their times. Only a second restore of the adopted snapshot
-//! has the same content. It differs from a copy in that it replaces the files of etcd, but not those of Remex.
+//! After the swap, the directory has the data of both stores, and only Remex gets new writes. Three mistakes would lose
+//! writes without a sign:
+//!
+//! | mistake | protection |
+//! |---|---|
+//! | etcd starts again on its old files | `mark_outdated` adds a file, the *guard*, beside which etcd refuses to start |
+//! | the folder of Remex is lost, and Remex adopts the old files again | `check_current` finds the guard |
+//! | etcd has run nevertheless, or was restored, and Remex ignores that | `check_unchanged` compares the files of etcd |
+//!
+//! The content of etcd's files decides, because a copy changes their times. A *fingerprint* stands for that content: the
+//! ids, the last log entry and the revision. Only a second restore of the adopted snapshot has the same content. It differs
+//! from a copy in that it replaces the files of etcd, but not those of Remex.
 
 use std::fs::{self, File, Metadata};
 use std::io::{self, Write};
@@ -38,7 +48,9 @@ To go back to etcd with all writes, run `etcdctl snapshot save` against Remex, a
 struct Stamps {
     /// When etcd has last written its database, which it does at each start.
     time: String,
+    /// Changes when the database of etcd is replaced. See [`identify`].
     database: String,
+    /// Changes when the folder of Remex is replaced, as by a copy. It identifies the file `adopted` in that folder.
     adopted: String,
 }
 
@@ -46,7 +58,10 @@ impl Adoption {
     /// Returns an error if Remex has adopted the same files before, so that they lack its writes.
     pub(super) fn check_current(&self, origin: &Origin) -> Result<(), Failure> {
         let Some(guard) = self.read_text(GUARD)? else { return Ok(()) };
-        if fingerprint_in(&guard).is_some_and(|outdated| outdated != origin.fingerprint) {
+        // The guard is about other files, so these come from a restore. A guard without a fingerprint cannot prove that.
+        if let Some(outdated) = fingerprint_in(&guard)
+            && outdated != origin.fingerprint
+        {
             return Ok(());
         }
         let cause = "it lacks all writes since Remex adopted it, unless it is a restore";
@@ -62,24 +77,33 @@ impl Adoption {
     pub(super) fn check_unchanged(&self) -> Result<(), Failure> {
         let fingerprint = self.read_fingerprint()?;
         let Some(now) = self.read_stamps()? else { return Ok(()) };
-        let time = self.read_text(COMPARED_TIME)?.unwrap_or_default();
-        let files = self.read_text(COMPARED_FILES)?.unwrap_or_default();
-        // Release 0.4 has only recorded the time.
-        let files = files.trim_end().split_once('\n');
-        if time == now.time && files.is_none_or(|(database, _)| database == now.database) {
+        let compared_time = self.read_text(COMPARED_TIME)?.unwrap_or_default();
+        let compared_files = self.read_text(COMPARED_FILES)?.unwrap_or_default();
+        let is_same_time = compared_time == now.time;
+        let (is_same_database, is_same_folder) = match compared_files.trim_end().split_once('\n') {
+            Some((database, adopted)) => (database == now.database, adopted == now.adopted),
+            // Release 0.4 has only recorded the time.
+            None => (true, true),
+        };
+        // This is the usual restart, which must not take the time to read all data of etcd.
+        if is_same_time && is_same_database {
             return Ok(());
         }
         let origin = self.read_for_comparison()?;
         if origin.fingerprint != fingerprint {
             return Err(self.changed(""));
         }
-        // Only a restore has a log that ends in the term 1.
-        if origin.offer.last.0 != Term(1) || time.is_empty() || time == now.time {
+
+        // The content is the adopted one, so the files were copied, or the same snapshot was restored again. Only a
+        // restore has a log that ends in the term 1, and it gives the database a new time. The operator deletes the
+        // recorded time to confirm a copy.
+        let (last_term, _) = origin.offer.last;
+        let may_be_restore = last_term == Term(1) && !is_same_time && !compared_time.is_empty();
+        if !may_be_restore {
             return Ok(());
         }
         // `cp` onto the existing database keeps its inode, so only the files of Remex can show a copy.
-        let is_only_etcd_replaced = files.is_none_or(|(_, adopted)| adopted == now.adopted);
-        if is_only_etcd_replaced {
+        if is_same_folder {
             return Err(self.changed(&format!(
                 "if you have only copied the files, and not restored the same snapshot again, \
                  delete the marker {}; otherwise, ",
@@ -94,9 +118,10 @@ impl Adoption {
         Ok(())
     }
 
-    /// The remedies for a first adoption would be wrong here, because they start etcd on its outdated files.
+    /// Reads the files of etcd after the swap.
     fn read_for_comparison(&self) -> Result<Origin, Failure> {
         self.check_log_readable()?;
+        // The remedies for a first adoption would be wrong here, because they start etcd on its outdated files.
         self.read().map(|found| found.origin).map_err(|failure| {
             let etcd = self.quote("member");
             let message = format!(
@@ -109,8 +134,12 @@ impl Adoption {
         })
     }
 
+    /// Returns the error that lets the operator choose between the data of the two stores.
     fn changed(&self, first_remedy: &str) -> Failure {
-        let [etcd, mut remex, guard] = ["member", FOLDER, GUARD].map(|name| self.quote(name));
+        let etcd = self.quote("member");
+        let guard = self.quote(GUARD);
+        let mut remex = self.quote(FOLDER);
+        // With a separate `--wal-dir`, Remex has a second folder there.
         if !self.wal_dir.starts_with(&self.data_dir) {
             let log = shell::quoted(&self.wal_dir.join(FOLDER).to_string_lossy());
             remex = format!("{remex}, {log}");
@@ -126,24 +155,28 @@ impl Adoption {
         ))
     }
 
-    /// Keeps etcd from starting on its files. Without them, the guard would make etcd start as a proxy, so it is removed.
+    /// Keeps etcd from starting on its files, and records their state for the next [`Adoption::check_unchanged`].
     pub(super) fn mark_outdated(&self) -> Result<(), Failure> {
         let stored = self.read_text(GUARD)?;
         let failed = |error| self.unusable(GUARD, &error);
         let Some(Stamps { time, database, adopted }) = self.read_stamps()? else {
+            // The files of etcd are gone. The guard alone would make etcd start as a proxy.
             if stored.is_some_and(|text| text.starts_with(GUARD_TEXT)) {
                 fs::remove_file(self.data_dir.join(GUARD)).map_err(failed)?;
             }
             return Ok(());
         };
         let fingerprint = self.read_fingerprint()?;
-        match stored.as_deref().map(fingerprint_in) {
-            Some(Some(outdated)) if outdated == fingerprint => {}
+        let guarded = stored.as_deref().and_then(fingerprint_in);
+        if guarded != Some(fingerprint.as_str()) {
+            let written = self.write_guard(&fingerprint);
             // A guard without a fingerprint also works, so a full disk need not prevent the start.
-            Some(None) => drop(self.write_guard(&fingerprint)),
-            _ => self.write_guard(&fingerprint).map_err(failed)?,
+            let has_working_guard = stored.is_some() && guarded.is_none();
+            if !has_working_guard {
+                written.map_err(failed)?;
+            }
         }
-        // Without these files, the next start compares the content.
+        // Errors do not matter here: without these files, the next start compares the content.
         private_file::write(self.data_dir.join(COMPARED_TIME), time).ok();
         private_file::write(self.data_dir.join(COMPARED_FILES), format!("{database}\n{adopted}\n"))
             .ok();
@@ -153,6 +186,7 @@ impl Adoption {
     fn write_guard(&self, fingerprint: &str) -> io::Result<()> {
         let mut file = private_file::create(self.data_dir.join(GUARD))?;
         file.write_all(format!("{GUARD_TEXT}{fingerprint}").as_bytes())?;
+        // The guard must survive a power failure, because Remex is about to accept writes that etcd lacks.
         file.sync_all()?;
         File::open(&self.data_dir)?.sync_all()
     }
@@ -168,6 +202,7 @@ impl Adoption {
         }))
     }
 
+    /// Returns the fingerprint of the files that Remex has adopted.
     fn read_fingerprint(&self) -> Result<String, Failure> {
         Ok(self.read_text(&format!("{FOLDER}/{ADOPTED}"))?.unwrap_or_default())
     }
@@ -191,11 +226,16 @@ impl Adoption {
 
 /// Returns `None` for the guard of release 0.4, and for an incomplete one.
 fn fingerprint_in(guard: &str) -> Option<&str> {
-    guard.strip_prefix(GUARD_TEXT).filter(|line| line.ends_with('\n'))
+    let fingerprint = guard.strip_prefix(GUARD_TEXT)?;
+    if !fingerprint.ends_with('\n') {
+        return None;
+    }
+    Some(fingerprint)
 }
 
 /// Returns a text that changes when a file is replaced. The inode is not enough, because file systems reuse it at once.
 fn identify(file: &Metadata) -> String {
+    // Not every file system stores the time of creation.
     let created = file.created().or_else(|_| file.modified()).unwrap_or(UNIX_EPOCH);
     let since_epoch = created.duration_since(UNIX_EPOCH).unwrap_or_default();
     format!("{} {}", file.ino(), since_epoch.as_nanos())

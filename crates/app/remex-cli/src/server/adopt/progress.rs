@@ -1,4 +1,6 @@
 //! [`Progress`]: tells the operator how long a conversion will take, and lets them cancel it.
+//!
+//! Work is measured in bytes: those of the values, plus [`CHANGE_BYTES`] for each change.
 
 use std::cell::Cell;
 use std::io;
@@ -10,6 +12,7 @@ use remex_model::{ImportedChange, Revision};
 
 use crate::terminal::output::{self, counted};
 
+/// Time between two lines about the progress.
 const INTERVAL: Duration = Duration::from_secs(5);
 
 /// The rate of a slow machine. It is only used until the real rate is known.
@@ -18,30 +21,32 @@ const BYTES_PER_SECOND: u64 = 80 << 20;
 /// Converting a change takes as long as converting this many bytes of values.
 const CHANGE_BYTES: u64 = 512;
 
+/// The counters are cells, so that all parts of a conversion can share one reference.
 #[derive(Debug)]
 pub(super) struct Progress {
+    /// Prints or logs one line.
     say: fn(&str),
     is_canceled: Arc<AtomicBool>,
-    total: Cell<u64>,
-    done: Cell<u64>,
-    started: Cell<Instant>,
-    reported: Cell<Instant>,
+    total_work: Cell<u64>,
+    done_work: Cell<u64>,
+    started_at: Cell<Instant>,
+    reported_at: Cell<Instant>,
 }
 
 impl Progress {
     pub(super) fn new(say: fn(&str), is_canceled: Arc<AtomicBool>) -> Self {
-        let now = Cell::new(Instant::now());
+        let now = Instant::now();
         Self {
             say,
             is_canceled,
-            total: Cell::new(0),
-            done: Cell::new(0),
-            started: now.clone(),
-            reported: now,
+            total_work: Cell::new(0),
+            done_work: Cell::new(0),
+            started_at: Cell::new(now),
+            reported_at: Cell::new(now),
         }
     }
 
-    /// Returns a copy for work that is too short to mention.
+    /// Returns a copy for work that is too short to mention. It prints nothing, but can still be canceled.
     pub(super) fn silenced(&self) -> Self {
         Self::new(|_| {}, Arc::clone(&self.is_canceled))
     }
@@ -52,11 +57,12 @@ impl Progress {
 
     /// Announces the changes that a conversion lacks. It has the revision `prepared`.
     pub(super) fn begin(&self, prepared: Revision, changes: u64, bytes: u64) {
-        self.total.set(bytes + changes * CHANGE_BYTES);
-        self.done.set(0);
-        self.started.set(Instant::now());
-        self.reported.set(Instant::now());
+        self.total_work.set(bytes + changes * CHANGE_BYTES);
+        self.done_work.set(0);
+        self.started_at.set(Instant::now());
+        self.reported_at.set(Instant::now());
         let start = match prepared {
+            // An empty store has the revision 1.
             Revision(1) => "nothing is prepared".to_owned(),
             _ => format!("the data is prepared up to the revision {prepared}"),
         };
@@ -64,30 +70,39 @@ impl Progress {
             "{start}; converting {} with {} will take about {} s",
             counted(changes, "change"),
             output::size(bytes),
-            self.total.get().div_ceil(BYTES_PER_SECOND)
+            self.total_work.get().div_ceil(BYTES_PER_SECOND)
         ));
     }
 
     /// Counts a converted change. Fails if the operator has canceled.
     pub(super) fn count(&self, change: &ImportedChange) -> io::Result<()> {
-        let value_bytes = change.record.as_ref().map_or(0, |record| record.value.bytes.len());
-        let done = self.done.get() + CHANGE_BYTES + value_bytes as u64;
-        self.done.set(done);
-        if self.reported.get().elapsed() >= INTERVAL {
-            self.reported.set(Instant::now());
-            let total = self.total.get().max(done);
-            let left_ms = self.started.get().elapsed().as_millis() * u128::from(total - done)
-                / u128::from(done);
-            let percent = done * 100 / total;
-            self.say(&format!("converted {percent} %, about {} s left", left_ms.div_ceil(1000)));
+        let mut work = CHANGE_BYTES;
+        if let Some(record) = &change.record {
+            work += record.value.bytes.len() as u64;
+        }
+        self.done_work.set(self.done_work.get() + work);
+        if self.reported_at.get().elapsed() >= INTERVAL {
+            self.report();
         }
         self.check_canceled()
     }
 
+    /// Says how much is done, and how long the rest takes at the rate so far.
+    fn report(&self) {
+        self.reported_at.set(Instant::now());
+        let done = self.done_work.get();
+        // The total is an estimate, which the real work can exceed.
+        let total = self.total_work.get().max(done);
+        let elapsed_ms = self.started_at.get().elapsed().as_millis();
+        let left_ms = elapsed_ms * u128::from(total - done) / u128::from(done);
+        let percent = done * 100 / total;
+        self.say(&format!("converted {percent} %, about {} s left", left_ms.div_ceil(1000)));
+    }
+
     pub(super) fn check_canceled(&self) -> io::Result<()> {
-        match self.is_canceled.load(Ordering::Relaxed) {
-            true => Err(io::Error::other("the conversion was canceled")),
-            false => Ok(()),
+        if self.is_canceled.load(Ordering::Relaxed) {
+            return Err(io::Error::other("the conversion was canceled"));
         }
+        Ok(())
     }
 }

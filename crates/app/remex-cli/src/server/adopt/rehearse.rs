@@ -1,8 +1,14 @@
 //! `--check` and `--prepare`: converts the data of etcd as the swap would, while etcd may still run.
+//!
+//! Both read the files of etcd, convert them, read the result back, and check the disk space. They run the code of the
+//! swap, so they find its errors while etcd still serves. They differ in where the result goes: see [`Rehearsal`].
+//!
+//! A rehearsal must not harm the running etcd. So it holds no lock on etcd's files, leaves a reserve on the disk, and
+//! deletes its files after a failure.
 
-use std::fs::{self, TryLockError};
+use std::fs::{self, Permissions, TryLockError};
 use std::io;
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -38,6 +44,14 @@ pub(crate) enum Rehearsal {
     Check,
     /// It stays in the unfinished data directory, for the swap.
     Prepare,
+}
+
+/// The data of etcd, after the checks that need no conversion.
+struct Source {
+    origin: Origin,
+    etcd: EtcdSnapshot,
+    /// The first lines of the report: the members, and what will get lost.
+    lines: Vec<String>,
 }
 
 /// The work of one rehearsal.
@@ -80,8 +94,9 @@ impl Adoption {
 }
 
 impl Run<'_> {
+    /// Converts in a temporary directory. Returns the lines of the report.
     fn check(&self) -> Result<Vec<String>, Failure> {
-        // A nearly full disk is the true cause, even if the temporary directory is on it too.
+        // This comes first, because the temporary directory may be on the same full disk, and would get the blame.
         self.check_space(0)?;
         let temporary = std::env::temp_dir();
         let unusable = |cause: &dyn std::fmt::Display| {
@@ -95,55 +110,66 @@ impl Run<'_> {
         };
         // The mode of a new temporary directory would let other users look into it.
         let mut builder = tempfile::Builder::new();
-        builder
-            .prefix("remex-check-")
-            .permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700));
+        builder.prefix("remex-check-").permissions(Permissions::from_mode(0o700));
         let folder = builder.tempdir().map_err(|error| unusable(&error))?;
-        let (origin, etcd, mut lines) = self.read(folder.path(), &failed)?;
+
+        let Source { origin, etcd, mut lines } = self.read(folder.path(), &failed)?;
         let started = Instant::now();
         let converted = self.convert(&folder.path().join("engine"), &etcd).map_err(failed)?;
         let seconds = started.elapsed().as_secs() + 1;
         let conversion = self.compare(converted, &etcd, &origin)?;
         lines.push(describe_result(&conversion, &etcd));
-        let bytes = conversion.peak_bytes();
+
+        let peak_bytes = conversion.peak_bytes();
         // The temporary files may be on the disk that is measured next.
         drop((conversion, etcd, folder));
+        // The swap continues with prepared data, which has its space already.
         let prepared = self.node.engine_dir.as_ref().unwrap_or(&self.node.data_dir).join("engine");
-        let prepared_bytes =
-            Conversion::stored_bytes(&prepared).map_err(|it| self.adoption.not_converted(&it))?;
-        lines.extend(self.check_space(bytes.saturating_sub(prepared_bytes))?);
+        let prepared_bytes = Conversion::stored_bytes(&prepared)
+            .map_err(|error| self.adoption.not_converted(&error))?;
+        lines.extend(self.check_space(peak_bytes.saturating_sub(prepared_bytes))?);
         lines.push(format!(
             "without --prepare, the conversion adds about {seconds} s to the pause of the clients"
         ));
         Ok(lines)
     }
 
+    /// Converts in the unfinished data directory, and leaves the result there. Returns the lines of the report.
     fn prepare(&self) -> Result<Vec<String>, Failure> {
         self.check_user()?;
         self.check_space(0)?;
         let failed = |error: io::Error| self.adoption.not_converted(&error);
-        let (origin, etcd, mut lines) = self.read(&self.adoption.data_dir, &failed)?;
-        let unfinished = Unfinished::open(&self.node, &origin).map_err(not_opened)?;
-        let finish = || {
-            let converted = self.convert(&unfinished.engine(), &etcd).map_err(failed)?;
-            let conversion = self.compare(converted, &etcd, &origin)?;
-            lines.push(describe_result(&conversion, &etcd));
-            let revision = etcd.newest_stored();
-            // This frees the space of the copy.
-            drop(etcd);
-            let stored_bytes = Conversion::stored_bytes(&unfinished.engine()).map_err(failed)?;
-            lines.extend(self.check_space(conversion.peak_bytes().saturating_sub(stored_bytes))?);
-            let folder = self.node.data_dir.display();
-            lines.push(format!("{folder} has the data up to the revision {revision}, so the swap converts only later writes"));
-            Ok(lines)
-        };
-        finish().inspect_err(|_| {
+        let source = self.read(&self.adoption.data_dir, &failed)?;
+        // This locks the directory against a swap or a second preparation, until the function returns.
+        let unfinished = Unfinished::open(&self.node, &source.origin).map_err(not_opened)?;
+        let engine = unfinished.engine();
+        let result = self.prepare_engine(&engine, source);
+        if result.is_err() {
             // etcd may need the space. If the files stay, the next attempt checks them like any others.
-            Conversion::remove(&unfinished.engine()).ok();
-        })
+            Conversion::remove(&engine).ok();
+        }
+        result
     }
 
-    /// Files of another user, usually root, would stop the swap when etcd no longer runs.
+    fn prepare_engine(&self, engine: &Path, source: Source) -> Result<Vec<String>, Failure> {
+        let Source { origin, etcd, mut lines } = source;
+        let failed = |error: io::Error| self.adoption.not_converted(&error);
+        let converted = self.convert(engine, &etcd).map_err(failed)?;
+        let conversion = self.compare(converted, &etcd, &origin)?;
+        lines.push(describe_result(&conversion, &etcd));
+        let revision = etcd.newest_stored();
+        // This deletes the copy of etcd's database, which is on the disk that is measured next.
+        drop(etcd);
+        let stored_bytes = Conversion::stored_bytes(engine).map_err(failed)?;
+        let growth_bytes = conversion.peak_bytes().saturating_sub(stored_bytes);
+        lines.extend(self.check_space(growth_bytes)?);
+        let folder = self.node.data_dir.display();
+        lines.push(format!("{folder} has the data up to the revision {revision}, so the swap converts only later writes"));
+        Ok(lines)
+    }
+
+    /// Refuses to prepare as root for another user. The swap could not open these files, and would fail when etcd no longer
+    /// runs.
     fn check_user(&self) -> Result<(), Failure> {
         let database = fs::metadata(self.adoption.data_dir.join(DATABASE));
         let owner = database.map_err(|error| self.adoption.unreadable(error))?.uid();
@@ -158,31 +184,36 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Reads the files of etcd, and describes its members and what will get lost. If etcd runs, a copy of its
-    /// database goes to a file without a name in `folder`.
+    /// Reads and checks the files of etcd. If etcd runs, a copy of its database goes to a file without a name in `folder`,
+    /// and `failed` explains the errors of that file.
     fn read(
         &self,
         folder: &Path,
         failed: &dyn Fn(io::Error) -> Failure,
-    ) -> Result<(Origin, EtcdSnapshot, Vec<String>), Failure> {
+    ) -> Result<Source, Failure> {
         let adoption = self.adoption;
         adoption.check_log()?;
-        let found = match adoption.lock() {
+        let is_running = match adoption.lock() {
             // The lock is released at once, so that etcd can start during the rehearsal.
-            Ok(_) => None,
-            Err(TryLockError::WouldBlock) => Some(self.read_running(folder, failed)?),
+            Ok(_) => false,
+            Err(TryLockError::WouldBlock) => true,
             Err(TryLockError::Error(error)) => return Err(adoption.unreadable(error)),
         };
-        let Found { origin, state, loss } = found.map_or_else(|| adoption.read(), Ok)?;
+        let Found { origin, state, loss } =
+            if is_running { self.read_running(folder, failed)? } else { adoption.read()? };
         adoption.check_current(&origin)?;
+        // Unlike the swap, a rehearsal needs the data on every member, because any of them may have the newest log later.
         let etcd = state?;
         let mut lines = describe_members(&origin);
-        lines.extend(loss.map(str::to_owned));
+        if let Some(loss) = loss {
+            lines.push(loss.to_owned());
+        }
         lines.extend(adoption.check_accounts(&etcd, self.accepts_account_loss)?);
         adoption.check_state(&etcd, &self.node)?;
-        Ok((origin, etcd, lines))
+        Ok(Source { origin, etcd, lines })
     }
 
+    /// Reads the files of a running etcd, in up to [`ATTEMPTS`] attempts.
     fn read_running(
         &self,
         folder: &Path,
@@ -194,20 +225,27 @@ impl Run<'_> {
         let mut attempts = 1;
         loop {
             let copy = tempfile::tempfile_in(folder).map_err(failed)?;
-            let may_continue = || match available_bytes(folder)? {
-                0 => Err(io::ErrorKind::StorageFull.into()),
-                _ => self.progress.check_canceled(),
+            let may_continue = || {
+                // The copy must not fill the disk on which etcd runs.
+                if available_bytes(folder)? == 0 {
+                    return Err(io::ErrorKind::StorageFull.into());
+                }
+                self.progress.check_canceled()
             };
-            let found =
-                match EtcdMember::read_running(&database, &adoption.wal_dir, copy, &may_continue) {
-                    Ok(member) => adoption.examine(member),
-                    Err(error) if error.kind() == io::ErrorKind::StorageFull => {
-                        return Err(failed(error));
-                    }
-                    Err(error) => Err(adoption.unreadable(error)),
-                };
+            let member =
+                EtcdMember::read_running(&database, &adoption.wal_dir, copy, &may_continue);
+            let found = match member {
+                Ok(member) => adoption.examine(member),
+                // Another attempt would need the same space.
+                Err(error) if error.kind() == io::ErrorKind::StorageFull => {
+                    return Err(failed(error));
+                }
+                Err(error) => Err(adoption.unreadable(error)),
+            };
+            // After a cancellation, `found` would wrongly call the files unreadable.
             self.progress.check_canceled().map_err(failed)?;
-            if attempts == ATTEMPTS || found.as_ref().is_ok_and(|found| found.state.is_ok()) {
+            let has_succeeded = found.as_ref().is_ok_and(|found| found.state.is_ok());
+            if has_succeeded || attempts == ATTEMPTS {
                 return found;
             }
             attempts += 1;
@@ -215,13 +253,17 @@ impl Run<'_> {
         }
     }
 
+    /// Converts all keys. Those that are only in etcd's log stay in memory.
     fn convert(&self, engine: &Path, etcd: &EtcdSnapshot) -> io::Result<Conversion> {
-        // The swap should find no work left.
-        let settle =
-            |conversion: &mut Conversion| conversion.flush().and_then(|()| conversion.merge());
+        // The swap should find no work left, so the rest is written and compacted now.
+        let before_log = |conversion: &mut Conversion| {
+            conversion.flush()?;
+            conversion.merge()
+        };
         let converter = Converter::open(engine, &self.node, &self.progress)?;
         let converter = converter.convert_stored(etcd, &self.progress)?;
-        Ok(converter.convert_all(etcd, &self.progress, settle)?.conversion)
+        let converter = converter.convert_all(etcd, &self.progress, before_log)?;
+        Ok(converter.conversion)
     }
 
     /// Completes a conversion in memory, as if this member had the newest log, and reads it back.
@@ -234,17 +276,18 @@ impl Run<'_> {
         let founding = Founding::rehearse(origin, &self.node).map_err(not_opened)?;
         let tables = self.adoption.found(&mut conversion, founding, etcd, &self.node)?;
         self.progress.say("reading the result back");
-        compare::keys(&conversion, etcd, &self.progress)
-            .and_then(|()| compare::tables(&conversion, &tables, origin))
-            .map_err(|error| self.adoption.not_converted(&error))?;
+        let failed = |error: io::Error| self.adoption.not_converted(&error);
+        compare::keys(&conversion, etcd, &self.progress).map_err(failed)?;
+        compare::tables(&conversion, &tables, origin).map_err(failed)?;
         Ok(conversion)
     }
 
     /// Fails unless the node accepts writes after its engine has grown by this size. Returns one line for each disk.
     fn check_space(&self, engine_bytes: u64) -> Result<Vec<String>, Failure> {
         let needs = Conversion::disk_needs(&self.node, engine_bytes);
+        let needs = needs.map_err(|error| self.adoption.not_converted(&error))?;
         let mut lines = Vec::new();
-        for need in needs.map_err(|error| self.adoption.not_converted(&error))? {
+        for need in needs {
             let DiskNeed { path, data_bytes, reserve_bytes, free_bytes } = need;
             let needed_bytes = data_bytes + reserve_bytes;
             let line = format!(
@@ -263,7 +306,8 @@ impl Run<'_> {
     }
 }
 
-/// Runs `work` until it ends. A signal only sets its flag, so that it can delete its files.
+/// Runs `work` in a thread, while this one listens for signals. A signal only sets the flag that `work` gets, and does
+/// not end the process, so that `work` can delete its files.
 fn until_stopped<T: Send>(
     work: impl FnOnce(Arc<AtomicBool>) -> Result<T, Failure> + Send,
 ) -> Result<T, Failure> {
@@ -273,6 +317,7 @@ fn until_stopped<T: Send>(
     let (finished, mut has_finished) = tokio::sync::oneshot::channel::<()>();
     std::thread::scope(|scope| {
         let worker = scope.spawn(|| {
+            // Dropping the sender ends the wait below, also after a panic.
             let _finished = finished;
             work(Arc::clone(&is_canceled))
         });
@@ -288,9 +333,11 @@ fn until_stopped<T: Send>(
 
 fn describe_result(conversion: &Conversion, etcd: &EtcdSnapshot) -> String {
     let (tables, membership) = conversion.read_tables();
-    let history = match conversion.oldest_revision().max(tables.compacted.unwrap_or_default()) {
+    // Clients cannot read before etcd's compaction, even if the conversion has older revisions.
+    let oldest = conversion.oldest_revision().max(tables.compacted.unwrap_or_default());
+    let history = match oldest {
         Revision(1) => "the whole history".to_owned(),
-        oldest => format!("the history from the revision {oldest} on"),
+        _ => format!("the history from the revision {oldest} on"),
     };
     format!(
         "Remex will adopt {} at the revision {}, {history}, {}, {} and {}; the converted data equals that of etcd",
@@ -302,17 +349,23 @@ fn describe_result(conversion: &Conversion, etcd: &EtcdSnapshot) -> String {
     )
 }
 
+/// Describes this member, and the voters for which the swap will wait.
 fn describe_members(origin: &Origin) -> Vec<String> {
     let Origin { id, cluster, members, .. } = origin;
     let mut lines = vec![format!("this node will be the member {id} of the cluster {cluster}")];
-    let others = members.iter().filter(|(it, role)| it.id != *id && *role == MemberRole::Voter);
-    lines.extend(others.map(|(it, _)| match it.name.as_str() {
-        "" => format!(
-            "the member at {} seems never to have started, and the adoption would wait for it; \
-             start it, or run: etcdctl member remove {}",
-            it.peer_address, it.id
-        ),
-        name => format!("it will wait until {name} at {} also runs Remex", it.peer_address),
-    }));
+    for (member, role) in members {
+        if member.id == *id || *role != MemberRole::Voter {
+            continue;
+        }
+        // A member publishes its name at its first start.
+        lines.push(match member.name.as_str() {
+            "" => format!(
+                "the member at {} seems never to have started, and the adoption would wait for it; \
+                 start it, or run: etcdctl member remove {}",
+                member.peer_address, member.id
+            ),
+            name => format!("it will wait until {name} at {} also runs Remex", member.peer_address),
+        });
+    }
     lines
 }

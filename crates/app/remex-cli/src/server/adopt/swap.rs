@@ -1,4 +1,12 @@
-//! Waits for the other members, and creates the data directory of the node.
+//! The swap: the first start of Remex on the directory of a stopped etcd. It creates the data directory of the node.
+//!
+//! 1. Convert the database of this member, as far as `--prepare` has not done so.
+//! 2. Ask the other members in rounds, until all voters run Remex.
+//! 3. If this member has the newest log, add the writes in that log, and create the cluster. Otherwise, fetch the missing
+//!    revisions from a member that has finished.
+//!
+//! The operator swaps one member after the other, and clients wait from the moment at which etcd loses its quorum. So a
+//! node reports each problem as early as it can, and converts before it waits for the others.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -36,6 +44,7 @@ struct OwnData {
     converter: Converter,
 }
 
+/// Returns when the data directory of the node is complete.
 pub(super) async fn run(adoption: &Adoption, found: Found, server: &Server) -> Result<(), Failure> {
     let Found { origin, state, loss } = found;
     if let Some(loss) = loss {
@@ -54,14 +63,14 @@ pub(super) async fn run(adoption: &Adoption, found: Found, server: &Server) -> R
         return Err(excluded(adoption, &name));
     }
     let engine = adopter.engine();
-    let own =
-        in_thread(adoption, &node, move |adoption, node| convert(adoption, node, &engine, state))
-            .await?;
+    let converting =
+        in_thread(adoption, &node, move |adoption, node| convert(adoption, node, &engine, state));
+    let own = converting.await?;
     match wait(&adopter).await? {
         Outcome::Create(founding) => {
-            let conversion =
-                in_thread(adoption, &node, |adoption, node| create(adoption, node, own, founding))
-                    .await?;
+            let creating =
+                in_thread(adoption, &node, |adoption, node| create(adoption, node, own, founding));
+            let conversion = creating.await?;
             adopter.store(conversion)?;
         }
         Outcome::Join(incarnation) => {
@@ -84,6 +93,7 @@ enum Outcome {
 async fn wait(adopter: &Adopter) -> Result<Outcome, Failure> {
     let mut logged_reason = String::new();
     let mut logged_at = Instant::now();
+    // When this node has last seen that another member will create the cluster.
     let mut followed_at: Option<Instant> = None;
     loop {
         let (reason, pause) = match adopter.ask().await.map_err(not_opened)? {
@@ -94,8 +104,9 @@ async fn wait(adopter: &Adopter) -> Result<Outcome, Failure> {
                 followed_at = Some(Instant::now());
                 (format!("waiting for {name}, which has the newest data"), SHORT_PAUSE)
             }
-            // The creator of the cluster closes its port while it starts its node.
-            Decision::Missing(_) if followed_at.is_some_and(|it| it.elapsed() < START_TIME) => {
+            // The creator of the cluster closes its port while it starts its node. That is no reason to slow down,
+            // or to alarm the operator.
+            Decision::Missing(_) if followed_at.is_some_and(|at| at.elapsed() < START_TIME) => {
                 (logged_reason.clone(), SHORT_PAUSE)
             }
             Decision::Missing(members) => {
@@ -113,7 +124,7 @@ async fn wait(adopter: &Adopter) -> Result<Outcome, Failure> {
             logged_reason = reason;
             logged_at = Instant::now();
         }
-        // The last voter should not have to wait for the end of a pause.
+        // A new member ends the pause, because it may be the last voter, and clients are waiting.
         tokio::time::timeout(pause, adopter.wait_for_newcomer()).await.ok();
     }
 }
@@ -121,9 +132,8 @@ async fn wait(adopter: &Adopter) -> Result<Outcome, Failure> {
 /// Opens only the peer ports, so that clients are refused at once and use the members that still run etcd.
 async fn open(origin: Origin, unfinished: &Path, server: &Server) -> Result<Adopter, Failure> {
     let etcd = server.etcd.as_ref().expect("only `remex as etcd` adopts");
-    let stored = origin.members.iter().find(|(it, _)| it.id == origin.id && !it.name.is_empty());
     let mut config = Config {
-        name: server.node.name.clone().or_else(|| stored.map(|(it, _)| it.name.clone())),
+        name: server.node.name.clone().or_else(|| find_stored_name(&origin)),
         data_dir: unfinished.to_owned(),
         security: secure::prepare(server).await?,
         client_url: server.advertise.clone().unwrap_or_default(),
@@ -135,6 +145,15 @@ async fn open(origin: Origin, unfinished: &Path, server: &Server) -> Result<Adop
         sockets.push(bind(url.address, "other nodes", "--listen-peer-urls").await?);
     }
     Adopter::open(&config, origin, sockets).map_err(not_opened)
+}
+
+/// Returns the name of this member in etcd, which has none before its first start.
+fn find_stored_name(origin: &Origin) -> Option<String> {
+    let (own, _) = origin.members.iter().find(|(member, _)| member.id == origin.id)?;
+    if own.name.is_empty() {
+        return None;
+    }
+    Some(own.name.clone())
 }
 
 /// Runs long work, while the node keeps responding to the other members and to signals.
@@ -156,17 +175,22 @@ fn convert(
     etcd: Result<EtcdSnapshot, Failure>,
 ) -> Result<OwnData, Failure> {
     let not_converted = |error| adoption.not_converted(&error);
-    let etcd = etcd.and_then(|etcd| adoption.check_state(&etcd, node).map(|_| etcd));
+    // Unusable data is no error yet, because this node can fetch everything unless it has the newest log.
+    let etcd = etcd.and_then(|etcd| {
+        adoption.check_state(&etcd, node)?;
+        Ok(etcd)
+    });
     let progress = Progress::new(announce, Arc::default());
     let mut converter = Converter::open(engine, node, &progress).map_err(not_converted)?;
     if let Ok(etcd) = &etcd {
         converter = converter.convert_stored(etcd, &progress).map_err(not_converted)?;
     }
+    // The last changes are written only after the agreement, but the operator should learn now that they do not fit.
     converter.conversion.check_space().map_err(not_converted)?;
     Ok(OwnData { etcd, converter })
 }
 
-/// Returns the first state of the cluster.
+/// Adds the writes in the log, the leases and the accounts. Returns the first state of the cluster.
 fn create(
     adoption: &Adoption,
     node: &Config,
@@ -176,7 +200,9 @@ fn create(
     let etcd = own.etcd?;
     announce("this member has the newest data of etcd, and creates the cluster");
     let progress = Progress::new(announce, Arc::default());
-    let converted = own.converter.convert_all(&etcd, &progress, |_| Ok(()));
+    // Clients are waiting, so nothing is written until the state is complete.
+    let before_log = |_: &mut Conversion| Ok(());
+    let converted = own.converter.convert_all(&etcd, &progress, before_log);
     let mut conversion = converted.map_err(|error| adoption.not_converted(&error))?.conversion;
     let tables = adoption.found(&mut conversion, founding, &etcd, node)?;
     tracing::info!(
@@ -189,11 +215,12 @@ fn create(
     Ok(conversion)
 }
 
+/// Completes the conversion with the data of the cluster. If that fails, the node starts empty, and fetches a snapshot.
 async fn catch_up(adopter: &mut Adopter, mut conversion: Conversion) -> Result<(), Failure> {
-    let own = conversion.revision();
+    let own_revision = conversion.revision();
     match adopter.catch_up(&mut conversion).await {
         Ok(()) => {
-            let fetched = conversion.revision().get() - own.get();
+            let fetched = conversion.revision().get() - own_revision.get();
             tracing::info!(
                 fetched,
                 "the cluster has adopted the data of etcd; this node has all its revisions"
@@ -207,11 +234,14 @@ async fn catch_up(adopter: &mut Adopter, mut conversion: Conversion) -> Result<(
     }
 }
 
+/// Logs a line, and shows it as the status of the systemd service. That also ends the start of the service, which
+/// would otherwise last until the other members are swapped.
 fn announce(text: &str) {
     tracing::info!("{text}");
     notify::send_ready(text);
 }
 
+/// Returns the error for a cluster that was created without the present data of this member.
 fn excluded(adoption: &Adoption, name: &str) -> Failure {
     let cause = format!("{name} runs Remex with the data of an earlier adoption");
     adoption.refuse(cause).remedy(format!(

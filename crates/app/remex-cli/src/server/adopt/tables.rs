@@ -1,4 +1,6 @@
 //! Checks and converts what etcd has apart from its keys: leases, accounts and the limits that its data needs.
+//!
+//! These tables are small and have no history. So they are never prepared, and the swap reads them anew.
 
 use remex::Config;
 use remex::offline::adoption::{Conversion, Founding, SmallTables};
@@ -11,7 +13,8 @@ use crate::server::lost_accounts;
 use crate::terminal::exit::Failure;
 
 impl Adoption {
-    /// Fails if an account would get lost. Returns the losses that the operator has accepted.
+    /// Fails if Remex cannot keep a user, a role or a permission, unless the operator accepts that. Returns one sentence for
+    /// each accepted loss.
     pub(super) fn check_accounts(
         &self,
         etcd: &EtcdSnapshot,
@@ -32,10 +35,13 @@ impl Adoption {
         if let Some(id) = etcd.find_negative_lease() {
             return Err(self.refuse(Error::NegativeLease(id)).remedy("revoke it in etcd"));
         }
-        Ok(raise_limits(node.limits.clone(), &etcd.needs())?.fitted())
+        // etcd may have longer keys and larger values than the limits of this node allow.
+        let limits = raise_limits(node.limits.clone(), &etcd.needs())?;
+        Ok(limits.fitted())
     }
 
-    /// Makes a conversion with all keys of etcd the first state of a cluster, in memory. Returns the tables that it has got.
+    /// Founds the cluster in memory: adds the tables and the members to a conversion that has all keys of etcd. Returns the
+    /// tables, so that the caller can report or check them.
     pub(super) fn found(
         &self,
         conversion: &mut Conversion,

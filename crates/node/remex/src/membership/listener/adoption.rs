@@ -1,4 +1,11 @@
 //! Responds to members that finish an [adoption](crate::offline::adoption) after this node.
+//!
+//! Such a member has converted its own copy of etcd's data, which may lack the last revisions. It sends three kinds of
+//! requests, in this order:
+//!
+//! 1. [`confirm`]: does the cluster list it?
+//! 2. [`send_first_state`]: with which revision, leases and accounts has the cluster begun?
+//! 3. [`send_changes`]: the revisions that it lacks, page by page.
 
 use remex_engine::LsmEngine;
 use remex_model::{Error, ErrorCode, Import, ImportedChange, KeyRange, Revision, VotingRole};
@@ -23,20 +30,24 @@ const CHANGE_BYTES: usize = 48;
 /// Number of changes that are read from the change log at once.
 const CHANGES_MAX: usize = 256;
 
-/// Tells a node whether it belongs to the cluster that an adoption has created. Learners need not have taken part.
+/// Tells a node whether it belongs to the cluster that an adoption has created. The other requests check this too.
 pub(super) fn confirm(local: &LocalNode, from: &Handshake) -> Result<PeerResponse, Error> {
     let membership = local.require_replica()?.cluster.membership();
-    match membership.get(from.node.id).filter(|(member, _)| !member.is_pending()) {
-        Some((it, role))
-            if it.incarnation == from.node.incarnation || role == VotingRole::Learner =>
-        {
-            Ok(PeerResponse::Adopted(it.incarnation))
-        }
-        _ if membership.is_empty() => {
-            Err(Error::new(ErrorCode::NotReady, "this node has no data yet"))
-        }
-        _ => Err(Error::new(ErrorCode::Conflict, format!("{from} is not a member"))),
+    // This node still waits for a snapshot. A conflict would make the sender give up.
+    if membership.is_empty() {
+        return Err(Error::new(ErrorCode::NotReady, "this node has no data yet"));
     }
+    if let Some((member, role)) = membership.get(from.node.id)
+        && !member.is_pending()
+    {
+        // A voter with another incarnation may have writes that the cluster has never seen. The data of a learner
+        // was not considered anyway, so it need not have taken part.
+        let has_taken_part = member.incarnation == from.node.incarnation;
+        if has_taken_part || role == VotingRole::Learner {
+            return Ok(PeerResponse::Adopted(member.incarnation));
+        }
+    }
+    Err(Error::new(ErrorCode::Conflict, format!("{from} is not a member")))
 }
 
 /// Sends the state with which the cluster has begun.
@@ -48,7 +59,8 @@ pub(super) async fn send_first_state(
     let path = local.directory.path().join(FIRST_STATE);
     let reading = tokio::task::spawn_blocking(move || read_file(&path));
     let content = reading.await.map_err(unavailable)?.map_err(unavailable)?;
-    respond(verify_checksum(&content).map_err(unavailable)?.to_vec().into())
+    let first_state = verify_checksum(&content).map_err(unavailable)?;
+    respond(first_state.to_vec().into())
 }
 
 /// Sends the first changes after a revision, but none after `through`.
@@ -66,6 +78,7 @@ pub(super) async fn send_changes(
     respond(encode_step(step))
 }
 
+/// Reads whole revisions from the history, as a step of an import.
 fn read_page(
     state: &SharedState<LsmEngine>,
     after: Revision,
@@ -75,14 +88,22 @@ fn read_page(
     step.revision = after;
     let mut bytes = 0;
     while step.revision < through && bytes < PAGE_BYTES {
+        // The state is locked only for each short read, so that the driver can apply entries between them.
         let keys = read(state).changed_keys(&[KeyRange::all()], step.revision, CHANGES_MAX)?;
         let page = keys.read(|| read(state), false)?;
+        // The state has no later revision.
         if page.through <= step.revision {
             break;
         }
-        for change in page.changes.into_iter().filter(|change| change.revision <= through) {
-            let value_bytes = change.record.as_ref().map_or(0, |record| record.value.bytes.len());
-            bytes += CHANGE_BYTES + change.key.as_bytes().len() + value_bytes;
+        for change in page.changes {
+            // The member gets the later writes through the log, and must not apply them twice.
+            if change.revision > through {
+                continue;
+            }
+            bytes += CHANGE_BYTES + change.key.as_bytes().len();
+            if let Some(record) = &change.record {
+                bytes += record.value.bytes.len();
+            }
             step.changes.push(ImportedChange::new(change.key, change.revision, change.record));
         }
         step.revision = page.through.min(through);
@@ -98,7 +119,7 @@ fn respond(data: bytes::Bytes) -> Result<PeerResponse, Error> {
     Ok(PeerResponse::AdoptedData(data))
 }
 
-/// The sender of the request then fetches a snapshot.
+/// Returns the error for data that this node cannot send. The member then tries another node, or fetches a snapshot.
 fn unavailable(cause: impl std::fmt::Display) -> Error {
     Error::new(ErrorCode::Conflict, cause.to_string())
 }

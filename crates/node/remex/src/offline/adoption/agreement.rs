@@ -1,4 +1,7 @@
 //! Decides from the responses of the other members what a node does next.
+//!
+//! The voter with the newest log creates the cluster. This is the rule of a Raft election, so that log has every
+//! committed entry. No vote is needed, because all nodes compare the same offers: those of all voters.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,35 +9,70 @@ use remex_model::{Incarnation, Index, Member, MemberChange, MemberRole, Membersh
 
 use super::{Decision, Founding, Offer, Origin};
 use crate::OpenError;
+use crate::config::timeouts::millis;
 use crate::disk::random;
 use crate::shared::clock::WallTime;
 
 /// The nodes that have responded in one round, including this one.
-pub(super) type Offers = BTreeMap<NodeId, (Member, Offer)>;
+pub(super) type Offers = BTreeMap<NodeId, Participant>;
 
-/// `failures` has the reason for each address that did not respond with an offer.
+/// A node that has responded with an offer.
+pub(super) struct Participant {
+    /// As the node describes itself, with its incarnation.
+    pub(super) member: Member,
+    pub(super) offer: Offer,
+}
+
+impl Participant {
+    /// Orders the nodes by the last entries of their logs. The id makes all nodes break a tie alike.
+    fn rank(&self) -> impl Ord + use<> {
+        (self.offer.last, self.offer.applied, self.member.id)
+    }
+}
+
+/// Returns the result of one round. `failures` has the reason for each address that did not respond with an offer.
 pub(super) fn decide(
     origin: &Origin,
     offers: &Offers,
     failures: &BTreeMap<String, String>,
     has_tls: bool,
 ) -> Result<Decision, OpenError> {
-    let voters = || origin.members.iter().filter(|it| it.1 == MemberRole::Voter).map(|it| &it.0);
-    let describe = |Member { id, name, peer_address, .. }: &Member| {
-        let reason = failures.get(peer_address).map_or("another node responds", String::as_str);
-        let name = if name.is_empty() { id.to_string() } else { name.clone() };
-        format!("{name} at {peer_address} ({reason})")
-    };
-    let missing = Vec::from_iter(voters().filter(|it| !offers.contains_key(&it.id)).map(describe));
-    let rank = |(member, offer): &&(Member, Offer)| (offer.last, offer.applied, member.id);
-    let best = voters().filter_map(|it| offers.get(&it.id)).max_by_key(rank);
-    let Some((best, _)) = best.filter(|_| missing.is_empty()) else {
+    let mut candidates = Vec::new();
+    let mut missing = Vec::new();
+    for (member, role) in &origin.members {
+        // An entry is committed without the learners, so their logs do not matter.
+        if *role != MemberRole::Voter {
+            continue;
+        }
+        match offers.get(&member.id) {
+            Some(participant) => candidates.push(participant),
+            None => missing.push(describe_missing(member, failures)),
+        }
+    }
+    // A majority would have all committed entries too. But a missing voter may still run the other store, and would
+    // serve old data under a URL of the cluster.
+    if !missing.is_empty() {
         return Ok(Decision::Missing(missing));
+    }
+    let Some(newest) = candidates.into_iter().max_by_key(|candidate| candidate.rank()) else {
+        return Ok(Decision::Missing(Vec::new()));
     };
-    if best.id != origin.id {
-        return Ok(Decision::Follow(best.name.clone()));
+    if newest.member.id != origin.id {
+        return Ok(Decision::Follow(newest.member.name.clone()));
     }
     found(origin, offers, has_tls).map(Decision::Create)
+}
+
+/// Names a voter that has sent no offer, with the reason.
+fn describe_missing(voter: &Member, failures: &BTreeMap<String, String>) -> String {
+    let Member { id, name, peer_address, .. } = voter;
+    let reason = match failures.get(peer_address) {
+        Some(reason) => reason.as_str(),
+        // An offer has come from this address, but with another id.
+        None => "another node responds",
+    };
+    let name = if name.is_empty() { id.to_string() } else { name.clone() };
+    format!("{name} at {peer_address} ({reason})")
 }
 
 /// Returns the cluster that this node creates after these offers.
@@ -43,29 +81,30 @@ pub(super) fn found(
     offers: &Offers,
     has_tls: bool,
 ) -> Result<Founding, OpenError> {
-    let term = offers.values().map(|(_, offer)| offer.term).fold(Term(1), Term::max);
+    // Some clients ignore a member whose term is lower than one that they have seen with the same cluster id.
+    let mut term = Term(1);
+    for participant in offers.values() {
+        term = term.max(participant.offer.term);
+    }
     let (_, last_index) = origin.offer.last;
     Ok(Founding {
         membership: list_members(origin, offers, has_tls)?,
         // The index 1 would be that of a cluster without data.
         index: last_index.max(Index(2)),
         term,
-        time_ms: u64::try_from(WallTime::now().since_1970().as_millis()).unwrap_or(u64::MAX),
+        time_ms: millis(WallTime::now().since_1970()),
     })
 }
 
+/// Returns the first membership. It has the ids, roles and peer addresses of the other store.
 fn list_members(origin: &Origin, offers: &Offers, has_tls: bool) -> Result<Membership, OpenError> {
-    let (mut members, mut names) = (Vec::new(), BTreeSet::new());
+    let mut voters = Vec::new();
+    let mut learners = Vec::new();
+    let mut names = BTreeSet::new();
     for (stored, role) in &origin.members {
-        let peer_address = stored.peer_address.clone();
-        let member = match offers.get(&stored.id) {
-            Some((reported, _)) => reported.clone(),
-            // A learner that has never started becomes a pending member, as if it had just been added.
-            None if stored.name.is_empty() => {
-                let scheme = if has_tls { "https" } else { "http" };
-                Member { name: format!("{scheme}://{peer_address}"), ..stored.clone() }
-            }
-            None => Member { incarnation: Incarnation(random::id()?), ..stored.clone() },
+        let mut member = match offers.get(&stored.id) {
+            Some(participant) => participant.member.clone(),
+            None => describe_absent(stored, has_tls)?,
         };
         if !names.insert(member.name.clone()) {
             let name = member.name;
@@ -73,15 +112,35 @@ fn list_members(origin: &Origin, offers: &Offers, has_tls: bool) -> Result<Membe
                 "two members are called {name}; give each node its own --name"
             )));
         }
-        members.push(Member { peer_address, promote: *role == MemberRole::Voter, ..member });
+        // The members have reached each other at the stored addresses, whatever their options advertise.
+        member.peer_address.clone_from(&stored.peer_address);
+        // Without this flag, a learner stays one.
+        member.promote = *role == MemberRole::Voter;
+        if member.promote {
+            voters.push(member);
+        } else {
+            learners.push(member);
+        }
     }
-    let (voters, learners): (Vec<_>, Vec<_>) = members.into_iter().partition(|it| it.promote);
+    // An initial membership has only voters, and a new member always begins as a learner.
     let mut membership = Membership::initial(voters);
     for learner in learners {
         let added = membership.apply(&[MemberChange::Add(learner)]);
         added.map_err(|error| OpenError::Config(error.to_string()))?;
     }
     Ok(membership)
+}
+
+/// Returns the entry for a member that has sent no offer. Except in a rehearsal, this is a learner.
+fn describe_absent(stored: &Member, has_tls: bool) -> Result<Member, OpenError> {
+    // A member without a name has never started. It gets no incarnation, so it is pending, as if it had just been added.
+    if stored.name.is_empty() {
+        let scheme = if has_tls { "https" } else { "http" };
+        let name = format!("{scheme}://{}", stored.peer_address);
+        return Ok(Member { name, ..stored.clone() });
+    }
+    // Its node takes this incarnation when it joins.
+    Ok(Member { incarnation: Incarnation(random::id()?), ..stored.clone() })
 }
 
 #[cfg(test)]
@@ -106,7 +165,9 @@ mod tests {
             offer: offer(&positions[0]),
             fingerprint: String::new(),
         };
-        let offers = (1..).zip(positions).map(|(id, it)| (NodeId(id), (member(id), offer(it))));
+        let offers = (1..)
+            .zip(positions)
+            .map(|(id, it)| (NodeId(id), Participant { member: member(id), offer: offer(it) }));
         decide(&origin, &offers.collect(), &BTreeMap::new(), false).unwrap()
     }
 

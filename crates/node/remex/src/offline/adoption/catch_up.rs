@@ -1,4 +1,8 @@
 //! Fetches what a conversion lacks from a member that already runs.
+//!
+//! The cluster begins with the data of the member with the newest log. Each other member has converted only its own
+//! database, so it lacks the last revisions, and the leases, accounts and members. Fetching only those keeps the pause
+//! of the clients short. After an error, the node fetches a whole snapshot instead.
 
 use std::io;
 use std::time::Duration;
@@ -21,29 +25,35 @@ pub(super) async fn run(
     address: &str,
     conversion: &mut Conversion,
 ) -> io::Result<()> {
-    let first = fetch(local, address, PeerRequest::FirstState).await?;
-    let first = FirstState::decode(first).map_err(io::Error::other)?;
+    // The first state names the revision to reach. The cluster may have later ones, which will come through its log.
+    let encoded = fetch(local, address, PeerRequest::FirstState).await?;
+    let first = FirstState::decode(encoded).map_err(io::Error::other)?;
     while conversion.revision() < first.revision {
         let after = conversion.revision();
         let request = PeerRequest::AdoptedChanges { after, through: first.revision };
-        let step = decode_step(fetch(local, address, request).await?).map_err(io::Error::other)?;
+        let encoded = fetch(local, address, request).await?;
+        let step = decode_step(encoded).map_err(io::Error::other)?;
+        // Without this check, the loop would repeat the same request forever.
         if step.revision <= after {
             return Err(io::Error::other(format!("{address} has no changes after {after}")));
         }
+        // This can write to the disk, and the node must keep responding to the other members meanwhile.
         tokio::task::block_in_place(|| conversion.apply(&step))?;
     }
     conversion.complete(first)
 }
 
+/// Sends one request, and returns the data in its response.
 async fn fetch(local: &Responder, address: &str, request: PeerRequest) -> io::Result<Bytes> {
     let Responder { security, handshake, .. } = local;
     let sent = send_request(security, handshake, address, None, &request, TIMEOUT).await;
-    match sent.map_err(|error| error.source)? {
-        (remote, _) if remote.cluster != handshake.cluster => {
-            Err(io::Error::other(format!("{address} belongs to another cluster")))
-        }
-        (_, PeerResponse::AdoptedData(data)) => Ok(data),
-        (_, PeerResponse::Error(error)) => Err(io::Error::other(error.detail)),
-        (_, _) => Err(io::Error::other(format!("{address} has sent an unexpected response"))),
+    let (remote, response) = sent.map_err(|error| error.source)?;
+    if remote.cluster != handshake.cluster {
+        return Err(io::Error::other(format!("{address} belongs to another cluster")));
+    }
+    match response {
+        PeerResponse::AdoptedData(data) => Ok(data),
+        PeerResponse::Error(error) => Err(io::Error::other(error.detail)),
+        _ => Err(io::Error::other(format!("{address} has sent an unexpected response"))),
     }
 }

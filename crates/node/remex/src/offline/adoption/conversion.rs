@@ -1,8 +1,18 @@
 //! [`Conversion`]: the engine of a future member, which gets the keys of the other store.
+//!
+//! A conversion has three phases:
+//!
+//! 1. [`Conversion::apply`] adds keys and revisions that the other store has committed. They go to the disk, and a later
+//!    process can continue with them.
+//! 2. After [`Conversion::hold`], changes stay in memory. They come from the end of this member's log, and count only if
+//!    this member creates the cluster.
+//! 3. [`Conversion::found`] on the creator, or `complete` on the others, adds leases, accounts, settings and members.
+//!    Only a real swap then writes the result, and a rehearsal drops it.
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use remex_engine::{Engine, LsmEngine, LsmOptions};
@@ -34,8 +44,8 @@ pub struct SmallTables {
     pub compacted: Option<Revision>,
 }
 
-/// An engine that no node has opened yet. Its files always have a complete revision or a part of the first copy, so a later
-/// process can continue with them.
+/// An engine that no node has opened yet. Its files always end with a complete revision, or have a part of the keys with
+/// which the history begins. So a later process can continue with them.
 #[derive(Debug)]
 pub struct Conversion {
     folder: PathBuf,
@@ -53,9 +63,10 @@ impl Conversion {
     /// Opens or creates the engine in a folder. It gets the sizes and the retention of a node with these settings, even if the
     /// folder is on another disk.
     pub fn open(folder: &Path, config: &Config) -> io::Result<Self> {
+        // A check converts in a temporary directory, and must still predict the result on the real disk.
         let sizes = Disks::measure(config)?.sizes;
         create_durably(folder)?;
-        // The conversion reads few values twice.
+        // A small cache is enough, because the conversion reads few values twice.
         let options = LsmOptions { cache_bytes: 16 << 20, ..sizes.engine };
         let engine = Arc::new(LsmEngine::open(folder, options).map_err(io::Error::other)?);
         let options = Options {
@@ -69,6 +80,7 @@ impl Conversion {
             ..Options::default()
         };
         let state = State::open(Arc::clone(&engine), options, None).map_err(io::Error::other)?;
+        // Only the last phase sets a log position. Its data is not certain to be that of the cluster.
         if state.applied() > Index(0) {
             return Err(io::Error::other("it belongs to a swap that was interrupted"));
         }
@@ -98,17 +110,20 @@ impl Conversion {
         self.state.oldest_revision()
     }
 
+    /// Returns the sum of the current keys.
     pub fn key_sum(&self) -> KeySum {
-        KeySum(self.state.hash())
+        KeySum { total: self.state.hash() }
     }
 
     /// Applies the keys of a step.
     pub fn apply(&mut self, step: &Import) -> io::Result<()> {
         let mut sum = self.key_sum();
-        for change in self.state.load(step).map_err(io::Error::other)? {
+        let changes = self.state.load(step).map_err(io::Error::other)?;
+        for change in changes {
             sum.replace(&change.key, change.previous.as_ref(), change.record.as_ref());
         }
-        self.state.set_hash(sum.0);
+        // The sum takes the place of the state hash, so that each flush stores it atomically with the keys.
+        self.state.set_hash(sum.total);
         if self.state.should_flush() && !self.is_held {
             self.flush()?;
             self.merge()?;
@@ -123,31 +138,33 @@ impl Conversion {
 
     /// Fails with [`io::ErrorKind::StorageFull`] if the changes in memory would use the reserve of the disk.
     pub fn check_space(&self) -> io::Result<()> {
-        match available_bytes(&self.folder)? > self.state.buffer_bytes() as u64 {
-            true => Ok(()),
-            false => Err(io::ErrorKind::StorageFull.into()),
+        let needed_bytes = self.state.buffer_bytes() as u64;
+        if available_bytes(&self.folder)? <= needed_bytes {
+            return Err(io::ErrorKind::StorageFull.into());
         }
+        Ok(())
     }
 
     /// Writes all changes to the disk, if they leave its reserve free.
     pub fn flush(&mut self) -> io::Result<()> {
+        // The other store may still run on this disk, and would fail if it became full.
         self.check_space()?;
-        self.state.flush().map_err(|error| match error.is_full() {
-            true => io::ErrorKind::StorageFull.into(),
-            false => io::Error::other(error),
-        })?;
-        self.note_size()
+        match self.state.flush() {
+            Ok(()) => self.update_peak(),
+            Err(error) if error.is_full() => Err(io::ErrorKind::StorageFull.into()),
+            Err(error) => Err(io::Error::other(error)),
+        }
     }
 
     /// Does the compaction that a running node would do in the background.
     pub fn merge(&mut self) -> io::Result<()> {
         while self.engine.maintain().map_err(io::Error::other)? {
-            self.note_size()?;
+            self.update_peak()?;
         }
         Ok(())
     }
 
-    fn note_size(&mut self) -> io::Result<()> {
+    fn update_peak(&mut self) -> io::Result<()> {
         self.peak_bytes = self.peak_bytes.max(folder_bytes(&self.folder)?);
         Ok(())
     }
@@ -167,6 +184,7 @@ impl Conversion {
         folder_bytes(folder)
     }
 
+    /// Returns the current record of a key.
     pub fn get(&self, key: &Key) -> io::Result<Option<Record>> {
         Ok(self.state.get(key, None).map_err(io::Error::other)?.record)
     }
@@ -193,27 +211,21 @@ impl Conversion {
         limits: &Limits,
     ) -> io::Result<()> {
         let Founding { mut membership, index, term, time_ms } = founding;
+        let SmallTables { leases, rules, compacted } = tables;
         membership.raise_version(SupportedVersions::OWN.newest);
-        for lease in &tables.leases {
-            let ttl = std::time::Duration::from_millis(lease.ttl_ms);
-            Write::grant_lease(lease.id, ttl).map_err(io::Error::other)?;
-        }
-        let mut leases = Import::default();
-        leases.leases = tables.leases;
-        let changed = limits.as_settings().filter(|(id, value)| *value != id.default_value());
-        let settings =
-            changed.map(|(id, value)| SettingChange::new(id, Bytes::new(), Some(value))).collect();
-        let SmallTables { rules, compacted, .. } = tables;
+        let leases = import_leases(leases)?;
+        let settings = list_changed_settings(limits);
         let tables =
             FirstTables { index, term, time_ms, membership, compacted, settings, leases, rules };
-        let first = FirstState { revision: self.revision(), key_sum: self.key_sum().0, tables };
-        // The other members get the encoded form, so this one must not use more than that.
-        self.complete(FirstState::decode(first.to_bytes()).map_err(io::Error::other)?)
+        let first = FirstState { revision: self.revision(), key_sum: self.key_sum().total, tables };
+        // The other members get the encoded form. If the encoding lost anything, their states would differ from this one.
+        let as_received = FirstState::decode(first.to_bytes()).map_err(io::Error::other)?;
+        self.complete(as_received)
     }
 
     /// Adds the tables on which the members have agreed, if the keys are the agreed ones too. Modifies only memory.
     pub(super) fn complete(&mut self, first: FirstState) -> io::Result<()> {
-        if self.revision() != first.revision || self.key_sum().0 != first.key_sum {
+        if self.revision() != first.revision || self.key_sum().total != first.key_sum {
             return Err(io::Error::other(
                 "the keys of this member differ from those of the cluster",
             ));
@@ -226,14 +238,35 @@ impl Conversion {
 
     /// Reads the tables that [`Conversion::found`] has written.
     pub fn read_tables(&self) -> (SmallTables, Arc<Membership>) {
-        let leases = self.state.leases();
-        let tables = SmallTables {
-            leases: leases
-                .map(|it| ImportedLease::new(it.lease, it.ttl_ms, it.remaining_ms))
-                .collect(),
-            rules: Rules::clone(self.state.rules()),
-            compacted: self.state.maintenance().get().compaction_mark,
-        };
-        (tables, self.state.membership())
+        let mut leases = Vec::new();
+        for stored in self.state.leases() {
+            leases.push(ImportedLease::new(stored.lease, stored.ttl_ms, stored.remaining_ms));
+        }
+        let rules = Rules::clone(self.state.rules());
+        let compacted = self.state.maintenance().get().compaction_mark;
+        (SmallTables { leases, rules, compacted }, self.state.membership())
     }
+}
+
+/// Returns the step of an import that creates these leases. Fails for a lease that no client of Remex could create.
+fn import_leases(leases: Vec<ImportedLease>) -> io::Result<Import> {
+    for lease in &leases {
+        // The constructor of this write checks the time to live.
+        Write::grant_lease(lease.id, Duration::from_millis(lease.ttl_ms))
+            .map_err(io::Error::other)?;
+    }
+    let mut step = Import::default();
+    step.leases = leases;
+    Ok(step)
+}
+
+/// Returns the limits that differ from their defaults, as settings of the cluster.
+fn list_changed_settings(limits: &Limits) -> Vec<SettingChange> {
+    let mut changes = Vec::new();
+    for (setting, value) in limits.as_settings() {
+        if value != setting.default_value() {
+            changes.push(SettingChange::new(setting, Bytes::new(), Some(value)));
+        }
+    }
+    changes
 }

@@ -1,4 +1,10 @@
 //! [`KeySum`]: a checksum of all current keys that does not depend on their order.
+//!
+//! It is the sum of one hash for each key, so a change updates it without reading other keys. Two stores with the same
+//! keys have the same sum, whichever steps have led there. That proves that a conversion equals its source, and that
+//! the members have equal conversions.
+//!
+//! Prepared data stores the sum, and members compare it, so the hash must not change between releases.
 
 use remex_model::{Key, Record, Revision};
 
@@ -37,32 +43,39 @@ impl<'a> Summand<'a> {
             u64::from(self.value_checksum),
         ];
         // The mixing must not be linear. Otherwise, two keys could swap their values without an effect on the sum.
-        let mix = |hash: u64, number: u64| {
-            let product = (hash ^ number).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-            product ^ (product >> 29)
-        };
-        numbers.into_iter().fold(1, mix)
+        let mut hash: u64 = 1;
+        for number in numbers {
+            hash = (hash ^ number).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+            hash ^= hash >> 29;
+        }
+        hash
     }
 }
 
-/// A change updates this sum without reading other keys. So a conversion can prove at any time that it has exactly the keys of
-/// its source.
+/// The sum of the hashes of all [`Summand`]s.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct KeySum(pub(super) u64);
+pub struct KeySum {
+    pub(super) total: u64,
+}
 
 impl KeySum {
+    /// Updates the sum for a change of one key. A record is `None` if the key does not exist before or after it.
     pub(super) fn replace(&mut self, key: &Key, old: Option<&Record>, new: Option<&Record>) {
         if let Some(old) = old {
-            self.0 = self.0.wrapping_sub(Summand::of(key, old).hash());
+            self.total = self.total.wrapping_sub(Summand::of(key, old).hash());
         }
         if let Some(new) = new {
-            self.0 = self.0.wrapping_add(Summand::of(key, new).hash());
+            self.total = self.total.wrapping_add(Summand::of(key, new).hash());
         }
     }
 }
 
 impl<'a> FromIterator<Summand<'a>> for KeySum {
     fn from_iter<T: IntoIterator<Item = Summand<'a>>>(keys: T) -> Self {
-        Self(keys.into_iter().map(Summand::hash).fold(0, u64::wrapping_add))
+        let mut total: u64 = 0;
+        for key in keys {
+            total = total.wrapping_add(key.hash());
+        }
+        Self { total }
     }
 }

@@ -1,16 +1,21 @@
-//! Internal to Remex: the members of another store with a Raft log become a cluster, with the same ids. See
-//! `docs/explanation/decisions/019-adopting-etcd.md`.
+//! Internal to Remex: the members of another store with a Raft log, such as etcd, become a cluster with the same ids.
+//! See `docs/explanation/decisions/019-adopting-etcd.md`.
 //!
-//! Each node converts its own data, also long before the swap ([`Conversion`]). Then it asks all others for their offers.
-//! Once all voters have responded, the one with the newest log creates the cluster from its data, and starts. The others learn
-//! this from its next response, and fetch the revisions that they lack. A node that cannot do so starts without data, and
-//! fetches a snapshot.
+//! At the *swap*, each member stops the other store and starts Remex, which drives an [`Adopter`] through these steps:
+//!
+//! 1. The node converts its own copy of the data ([`Conversion`]). It can do most of this long before the swap.
+//! 2. It asks all others for their *offers*, which say how far their logs reach ([`Adopter::ask`]).
+//! 3. Once all voters have responded, the one with the newest log creates the cluster from its data, and starts. That
+//!    data is the *first state* of the cluster.
+//! 4. The others learn this from its next response, and fetch the revisions that they lack ([`Adopter::catch_up`]). A
+//!    node that cannot do so starts without data, and fetches a snapshot.
 //!
 //! Invariants:
-//! - A node gets a new incarnation whenever its original data has changed. So a cluster that lists the incarnation of a voter
-//!   has considered its present data.
+//! - A node gets a new *incarnation*, the random number that identifies its data directory, whenever its original data
+//!   has changed. So a cluster that lists the incarnation of a voter has considered its present data.
 //! - A data directory is prepared under another name. So it is complete once it exists, and an earlier crash has no effect.
-//! - Only a running node sends the first state, so the cluster has only one. A node uses it only if its keys have the same sum.
+//! - Only a running node sends the first state, so the cluster has only one. A node uses it only if its keys have the
+//!   same [`KeySum`].
 
 mod agreement;
 mod catch_up;
@@ -33,7 +38,7 @@ use tokio::net::TcpListener;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
-use self::agreement::Offers;
+use self::agreement::{Offers, Participant};
 pub use self::conversion::{Conversion, SmallTables};
 pub use self::key_sum::{KeySum, Summand};
 use self::responder::Responder;
@@ -55,7 +60,11 @@ pub use crate::peers::protocol::response::Offer;
 use crate::peers::protocol::response::PeerResponse;
 use crate::{Config, OpenError};
 
-type Response = Result<(Handshake, PeerResponse), RequestError>;
+/// The result of asking one member for its offer.
+struct Reply {
+    address: String,
+    result: Result<(Handshake, PeerResponse), RequestError>,
+}
 
 /// A member of the other store, as its own files describe it.
 // Exhaustive: only the program `remex` uses it, through a hidden module.
@@ -63,13 +72,14 @@ type Response = Result<(Handshake, PeerResponse), RequestError>;
 pub struct Origin {
     pub cluster: ClusterId,
     pub id: NodeId,
+    /// All members, including this one.
     pub members: Vec<(Member, MemberRole)>,
     pub offer: Offer,
-    /// A text that changes with the data.
+    /// A text that changes with the data. It shows whether the other store has run since an earlier attempt.
     pub fingerprint: String,
 }
 
-/// The result of one round.
+/// The result of asking all other members once.
 // Exhaustive: only the program `remex` uses it, through a hidden module.
 #[derive(Debug)]
 pub enum Decision {
@@ -85,21 +95,22 @@ pub enum Decision {
     Excluded(String),
 }
 
-/// What the new cluster begins with.
+/// What the new cluster begins with, apart from its data.
 #[derive(Debug)]
 pub struct Founding {
     membership: Membership,
-    /// Some clients ignore a member whose term is lower than an earlier one of the same cluster id.
+    /// The term and the index of the entry after which the log begins.
     term: Term,
     index: Index,
+    /// When the cluster was created, in milliseconds since 1970.
     time_ms: u64,
 }
 
 impl Founding {
-    /// Returns the cluster that this member would create if no other one had changed its name.
+    /// Returns the cluster that this member would create, without asking the others. They keep their stored names.
     pub fn rehearse(origin: &Origin, config: &Config) -> Result<Self, OpenError> {
         let own = Member { id: origin.id, name: config.node_name(), ..Member::default() };
-        let offers = Offers::from([(origin.id, (own, origin.offer))]);
+        let offers = Offers::from([(origin.id, Participant { member: own, offer: origin.offer })]);
         agreement::found(origin, &offers, config.security.tls.is_some())
     }
 }
@@ -110,8 +121,10 @@ pub struct Adopter {
     origin: Origin,
     directory: Directory,
     identity: Identity,
+    /// The peer addresses of the other members.
     addresses: BTreeSet<String>,
     responder: Arc<Responder>,
+    /// The tasks that run `responder`, one for each port.
     listeners: JoinSet<()>,
 }
 
@@ -130,24 +143,31 @@ impl Adopter {
             security: config.security.clone(),
             timeouts: PeerTimeouts::of(config),
             offer: origin.offer,
-            awaited: Mutex::new(origin.members.iter().map(|(member, _)| member.id).collect()),
+            not_yet_seen: Mutex::new(origin.members.iter().map(|(member, _)| member.id).collect()),
             newcomer: Notify::new(),
         });
-        let listeners = sockets.into_iter().map(|it| Arc::clone(&responder).run(it)).collect();
+        let mut listeners = JoinSet::new();
+        for socket in sockets {
+            listeners.spawn(Arc::clone(&responder).run(socket));
+        }
         let others = origin.members.iter().filter(|(member, _)| member.id != origin.id);
         let addresses = others.map(|(member, _)| member.peer_address.clone()).collect();
         Ok(Self { origin, directory, identity, addresses, responder, listeners })
     }
 
-    /// Asks for the offers. Each response comes with its address.
-    fn send_to_all(&self) -> JoinSet<(Response, String)> {
+    /// Asks all other members for their offers at the same time.
+    fn send_to_all(&self) -> JoinSet<Reply> {
         let mut requests = JoinSet::new();
         for address in &self.addresses {
-            let (local, address) = (Arc::clone(&self.responder), address.clone());
+            let local = Arc::clone(&self.responder);
+            let address = address.clone();
             requests.spawn(async move {
                 let Responder { security, handshake, timeouts, .. } = &*local;
-                let (request, limit) = (&PeerRequest::Adopt, timeouts.request);
-                (send_request(security, handshake, &address, None, request, limit).await, address)
+                let request = PeerRequest::Adopt;
+                let result =
+                    send_request(security, handshake, &address, None, &request, timeouts.request)
+                        .await;
+                Reply { address, result }
             });
         }
         requests
@@ -157,17 +177,19 @@ impl Adopter {
     pub async fn ask(&self) -> Result<Decision, OpenError> {
         let mut requests = self.send_to_all();
         let Responder { handshake, offer, security, .. } = &*self.responder;
-        let (mut offers, mut failures) = (Offers::new(), BTreeMap::new());
-        while let Some(Ok((result, address))) = requests.join_next().await {
+        let mut offers = Offers::new();
+        let mut failures = BTreeMap::new();
+        while let Some(Ok(Reply { address, result })) = requests.join_next().await {
             let reason = match result {
                 Err(error) => explain(&error.source),
                 Ok((remote, _)) if remote.cluster != handshake.cluster => {
                     "it runs without the data of this cluster".to_owned()
                 }
                 Ok((remote, PeerResponse::Offer(offer))) => {
-                    offers.insert(remote.node.id, (remote.node, offer));
+                    offers.insert(remote.node.id, Participant { member: remote.node, offer });
                     continue;
                 }
+                // In the next two cases the cluster exists already, so the other replies no longer matter.
                 Ok((_, PeerResponse::Adopted(incarnation))) => {
                     return Ok(Decision::Join(incarnation));
                 }
@@ -178,7 +200,8 @@ impl Adopter {
             };
             failures.insert(address, reason);
         }
-        offers.insert(self.origin.id, (handshake.node.clone(), *offer));
+        offers
+            .insert(self.origin.id, Participant { member: handshake.node.clone(), offer: *offer });
         agreement::decide(&self.origin, &offers, &failures, security.tls.is_some())
     }
 
@@ -195,17 +218,19 @@ impl Adopter {
     /// After [`Decision::Join`], completes a conversion with the help of any member that runs.
     pub async fn catch_up(&self, conversion: &mut Conversion) -> io::Result<()> {
         // A silent member would delay all attempts after it, so those that respond first are tried first.
-        let mut responses = self.send_to_all();
-        let mut result = Err(io::Error::other("no member responds"));
-        while let Some(Ok((response, address))) = responses.join_next().await {
-            if matches!(response, Ok((_, PeerResponse::Adopted(_)))) {
-                result = catch_up::run(&self.responder, &address, conversion).await;
+        let mut replies = self.send_to_all();
+        let mut last_error = io::Error::other("no member responds");
+        while let Some(Ok(Reply { address, result })) = replies.join_next().await {
+            // A member that responds with an offer is still waiting itself, and has no first state.
+            if !matches!(result, Ok((_, PeerResponse::Adopted(_)))) {
+                continue;
             }
-            if result.is_ok() {
-                break;
+            match catch_up::run(&self.responder, &address, conversion).await {
+                Ok(()) => return Ok(()),
+                Err(error) => last_error = error,
             }
         }
-        result
+        Err(last_error)
     }
 
     /// Makes a complete conversion the data of this node. Blocks the thread.
@@ -214,24 +239,28 @@ impl Adopter {
         let mut content = first.to_bytes().to_vec();
         add_checksum(&mut content);
         let path = self.directory.path();
-        conversion
-            .flush()
-            .and_then(|()| replace(path, FIRST_STATE, &content))
-            .map_err(|source| OpenError::DataDir { path: path.to_owned(), source })?;
+        let failed = |source| OpenError::DataDir { path: path.to_owned(), source };
+        conversion.flush().map_err(failed)?;
+        // The running node sends this file to the members that finish later. Its own state has moved on by then.
+        replace(path, FIRST_STATE, &content).map_err(failed)?;
         let Origin { cluster, id, .. } = self.origin;
         begin_log(&self.directory, cluster, id, &conversion.state, first.tables.term)?;
         self.identity.has_log = true;
         Ok(())
     }
 
-    /// Takes the incarnation under which the cluster lists this node.
+    /// Takes the incarnation under which the cluster lists this node. For a learner that has not taken part, the
+    /// creator of the cluster has chosen it.
     pub fn join(&mut self, incarnation: Incarnation) {
         self.identity.incarnation = incarnation;
     }
 
-    /// Closes the ports, and gives the data directory its final name. Without [`Adopter::store`], the node will fetch a snapshot.
+    /// Closes the ports, and gives the data directory its final name. Without [`Adopter::store`], the node will fetch a
+    /// snapshot.
     pub async fn finish(mut self, data_dir: &Path) -> Result<(), OpenError> {
+        // The node will listen on the same ports.
         self.listeners.shutdown().await;
+        // The engine then has a conversion that is incomplete, or differs from the data of the cluster.
         if !self.identity.has_log {
             self.directory.remove_engine()?;
         }
@@ -241,11 +270,13 @@ impl Adopter {
         let members = self.origin.members.into_iter().map(|(member, _)| member);
         let marks =
             PeerMarks { membership: Membership::initial(members).into(), ..PeerMarks::default() };
-        marks
-            .write(&self.directory)
-            .and_then(|()| fs::rename(self.directory.path(), data_dir))
-            .and_then(|()| File::open(data_dir.join(".."))?.sync_all())
-            .map_err(|source| OpenError::DataDir { path: data_dir.to_owned(), source })
+        let failed = |source| OpenError::DataDir { path: data_dir.to_owned(), source };
+        marks.write(&self.directory).map_err(failed)?;
+        // The rename comes last, because the next start takes a directory with this name for complete.
+        fs::rename(self.directory.path(), data_dir).map_err(failed)?;
+        // It survives a power failure only after a sync of the parent.
+        let parent = File::open(data_dir.join("..")).map_err(failed)?;
+        parent.sync_all().map_err(failed)
     }
 }
 

@@ -1,4 +1,8 @@
 //! Responds on the peer port while the node waits for the other members.
+//!
+//! No replica runs yet, so this small server takes the place of the node's listener. It speaks the usual protocol with
+//! the usual authentication, but serves only one request: it sends the [`Offer`] of this member. All other requests are
+//! refused in a way that makes their senders retry.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -30,6 +34,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 
 const BUSY: &str = "the node is adopting the data of another store";
 
+/// What this node tells the other members about itself. Its own requests use the same handshake and security.
 #[derive(Debug)]
 pub(super) struct Responder {
     pub(super) handshake: Handshake,
@@ -37,7 +42,7 @@ pub(super) struct Responder {
     pub(super) timeouts: PeerTimeouts,
     pub(super) offer: Offer,
     /// The members that have not asked for the offer yet.
-    pub(super) awaited: Mutex<BTreeSet<NodeId>>,
+    pub(super) not_yet_seen: Mutex<BTreeSet<NodeId>>,
     /// Is notified when one of them asks.
     pub(super) newcomer: Notify,
 }
@@ -48,6 +53,7 @@ impl Responder {
         let mut connections = JoinSet::new();
         let refused = Arc::new(RefusedConnections::default());
         loop {
+            // Finished tasks stay in the set until they are joined here, so this waits only if all are still running.
             if connections.len() == CONNECTIONS_MAX {
                 connections.join_next().await;
             }
@@ -66,27 +72,38 @@ impl Responder {
         }
     }
 
+    /// Serves one connection: authentication, the handshakes, and one request.
     async fn respond(&self, mut socket: TcpStream) -> io::Result<()> {
         socket.set_nodelay(true)?;
-        let first = frame::read(&mut socket, &mut BytesMut::new(), HANDSHAKE_BYTES_MAX).await?;
+        let first_frame =
+            frame::read(&mut socket, &mut BytesMut::new(), HANDSHAKE_BYTES_MAX).await?;
         let buffer = &mut BytesMut::new();
-        let (payload, mut stream) =
-            match authenticate::accept(socket, &first, &self.security).await? {
-                Authenticated::NotRequired(stream) => (first, stream),
-                Authenticated::Node(mut stream, _) => {
-                    (frame::read(&mut stream, buffer, HANDSHAKE_BYTES_MAX).await?, stream)
-                }
-                Authenticated::NewNode(_) => return Ok(()),
-            };
-        let (remote, format) = Handshake::decode(payload).map_err(io::Error::other)?;
+        let authenticated = authenticate::accept(socket, &first_frame, &self.security).await?;
+        let (encoded_handshake, mut stream) = match authenticated {
+            // Without authentication, the handshake is the first frame.
+            Authenticated::NotRequired(stream) => (first_frame, stream),
+            Authenticated::Node(mut stream, _) => {
+                let next_frame = frame::read(&mut stream, buffer, HANDSHAKE_BYTES_MAX).await?;
+                (next_frame, stream)
+            }
+            // A new node wants to join, but no cluster exists yet.
+            Authenticated::NewNode(_) => return Ok(()),
+        };
+
+        let (remote, format) = Handshake::decode(encoded_handshake).map_err(io::Error::other)?;
+        // A member that has finished its adoption already connects to replicate the log.
         if remote.purpose != Purpose::Ask {
             let refusal = HandshakeReply::Refused(Refusal::new(RefusalCode::Other, BUSY));
             return frame::write(&mut stream, |out| refusal.encode(format, out)).await;
         }
         let reply = HandshakeReply::Accepted(self.handshake.clone());
         frame::write(&mut stream, |out| reply.encode(format, out)).await?;
+
         let request = frame::read(&mut stream, buffer, HANDSHAKE_BYTES_MAX).await?;
-        if lock(&self.awaited).remove(&remote.node.id) {
+        // Only the first request of a member wakes this node. Otherwise, two waiting nodes would wake each other
+        // without a pause.
+        let is_newcomer = lock(&self.not_yet_seen).remove(&remote.node.id);
+        if is_newcomer {
             self.newcomer.notify_one();
         }
         let response = match PeerRequest::decode(request) {
@@ -97,6 +114,7 @@ impl Responder {
     }
 }
 
+/// Logs a failed connection, unless `refused` has seen too many like it.
 fn log_refused(refused: &RefusedConnections, address: SocketAddr, error: &io::Error) {
     let (cause, reason) = authenticate::explain_refusal(error);
     let line = refused.record(cause, Some(address), &reason, Instant::now());

@@ -1,4 +1,7 @@
 //! [`DiskNeed`]: the disk space that a node needs to accept writes after an adoption.
+//!
+//! The files of the other store stay, so the node needs space beside them: for its engine, for the first segment of its
+//! log, and for a reserve. The log and the engine can be on different disks.
 
 use std::io;
 use std::os::unix::fs::MetadataExt;
@@ -29,12 +32,14 @@ pub struct DiskNeed {
 pub(super) struct Disks {
     log: Disk,
     engine: Disk,
+    /// The sizes of buffers and files that a node chooses on these disks.
     pub(super) sizes: StorageSizes,
 }
 
 #[derive(Debug)]
 struct Disk {
     path: PathBuf,
+    /// Equal for two directories on the same file system.
     device: u64,
     capacity: Capacity,
 }
@@ -50,6 +55,7 @@ impl Disks {
     /// Returns the needs of a node whose engine has this size. The first one is for the disk of the engine.
     pub(super) fn needs(&self, engine_bytes: u64) -> Vec<DiskNeed> {
         let log_bytes = self.sizes.segment_bytes;
+        // On one disk, both compete for the same free space, and the reserve counts once.
         if self.log.device == self.engine.device {
             return vec![self.engine.need(engine_bytes + log_bytes)];
         }
@@ -58,8 +64,10 @@ impl Disks {
 }
 
 impl Disk {
+    /// Measures the disk on which a directory is, or would be created.
     fn of(path: &Path) -> io::Result<Self> {
         let path = std::path::absolute(path)?;
+        // A missing directory will be on the disk of its nearest existing parent.
         for folder in path.ancestors() {
             if let Some(found) = lookup::find(folder)? {
                 let capacity = capacity(folder)?;

@@ -1,4 +1,7 @@
 //! [`Unfinished`]: the data directory of a node until the members have agreed.
+//!
+//! A preparation or an interrupted swap may have used the directory before. Its engine stays, because converting takes
+//! long. Whatever came from an agreement is deleted, because the members may now agree on something else.
 
 use std::path::PathBuf;
 
@@ -30,13 +33,16 @@ impl Unfinished {
             identity.incarnation = earlier;
         }
         directory.write_identity(&identity)?;
+
         let path = directory.path();
-        remove_folder(&directory.log())
-            // Release 0.4 has converted the data in this folder.
-            .and_then(|()| remove_folder(&path.join("import")))
-            .and_then(|()| remove_file(&path.join(FIRST_STATE)))
-            .and_then(|()| replace(path, ADOPTED, origin.fingerprint.as_bytes()))
-            .map_err(|source| OpenError::DataDir { path: path.to_owned(), source })?;
+        let failed = |source| OpenError::DataDir { path: path.to_owned(), source };
+        remove_folder(&directory.log()).map_err(failed)?;
+        // Release 0.4 has converted the data in this folder.
+        remove_folder(&path.join("import")).map_err(failed)?;
+        remove_file(&path.join(FIRST_STATE)).map_err(failed)?;
+        // The fingerprint follows the identity. In the other order, a crash between them would pair the old incarnation
+        // with the new data.
+        replace(path, ADOPTED, origin.fingerprint.as_bytes()).map_err(failed)?;
         Ok(Self { directory, identity })
     }
 
@@ -54,6 +60,7 @@ fn earlier_incarnation(
     let path = directory.path().join(ADOPTED);
     let stored =
         if_exists(read_file(&path)).map_err(|source| OpenError::DataDir { path, source })?;
+    // The other store has run since, or this is the first attempt. No decision on earlier data may apply to this node.
     if stored.as_deref() != Some(origin.fingerprint.as_bytes()) {
         return Ok(None);
     }

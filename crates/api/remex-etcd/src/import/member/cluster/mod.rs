@@ -24,11 +24,13 @@ use super::log::{Entry, Log, MEMBERSHIP_CHANGE};
 use super::publication::Publication;
 use crate::import::bolt::{damaged, decode};
 
+// The kinds of a `Change`.
 const ADD_VOTER: i32 = 0;
 const REMOVE: i32 = 1;
 const UPDATE: i32 = 2;
 const ADD_LEARNER: i32 = 3;
 
+/// The data of a log entry that changes the membership. etcd calls it `ConfChange`.
 #[derive(Clone, Message)]
 struct Change {
     #[prost(int32, tag = 2)]
@@ -46,23 +48,32 @@ pub(super) fn find_members(
     bucket: BTreeMap<u64, Value>,
     folder: &Path,
 ) -> io::Result<Vec<(Member, MemberRole)>> {
-    let SnapFile { index, roles, described, removed, .. } = read_newest_snapshot(log, folder)?;
-    let voters = roles.voters.into_iter().map(|id| (id, MemberRole::Voter));
-    let learners = roles.learners.into_iter().map(|id| (id, MemberRole::Learner));
-    let started = log.entries.iter().filter_map(|entry| Publication::of(&entry.data));
-    let admitted = started.map(|it| it.id).chain(bucket.keys().copied()).collect();
-    let mut cluster =
-        Cluster { roles: voters.chain(learners).collect(), described, removed, admitted };
+    let snapshot = read_newest_snapshot(log, folder)?;
+    let snapshot_index = snapshot.index;
+    let mut cluster = Cluster::new(snapshot, list_admitted(log, &bucket));
     for entry in &log.entries {
-        match entry.index > index {
-            true => cluster.apply(entry)?,
-            false => cluster.recall_name(entry)?,
+        if entry.index > snapshot_index {
+            cluster.apply(entry)?;
+        } else {
+            cluster.recall_name(entry)?;
         }
     }
+    // The bucket comes last, because its names may be outdated.
     for (id, row) in bucket {
-        cluster.complete(id, Description::of(&row));
+        cluster.fill_in_name(id, Description::of(&row));
     }
     cluster.list()
+}
+
+/// Returns the ids that were certainly members at some time: they have a row in the bucket, or have started.
+fn list_admitted(log: &Log, bucket: &BTreeMap<u64, Value>) -> BTreeSet<u64> {
+    let mut admitted: BTreeSet<u64> = bucket.keys().copied().collect();
+    for entry in &log.entries {
+        if let Some(publication) = Publication::of(&entry.data) {
+            admitted.insert(publication.id);
+        }
+    }
+    admitted
 }
 
 /// Returns whether users have written keys through the API v2. Some of them may be deleted again.
@@ -71,10 +82,12 @@ pub(super) fn has_old_keys(log: &Log, folder: &Path) -> io::Result<bool> {
     Ok(snapshot.has_old_keys || log.last_old_write > snapshot.index)
 }
 
-/// Like etcd, ignores files that the log does not mention, and uses an earlier snapshot in place of a damaged one.
+/// Returns the snapshot from which the log continues. Like etcd, it ignores files that the log does not mention, and uses
+/// an earlier snapshot in place of a damaged one.
 fn read_newest_snapshot(log: &Log, folder: &Path) -> io::Result<SnapFile> {
     let mut first_failure = None;
     for mark in log.list_usable_snapshots() {
+        // This marks the start of a new log, and has no file.
         if mark.index == 0 {
             return Ok(SnapFile::default());
         }
@@ -85,9 +98,11 @@ fn read_newest_snapshot(log: &Log, folder: &Path) -> io::Result<SnapFile> {
             Err(error) => error,
         };
         let failure = in_file(&path)(failure);
+        // Any other error, such as a missing permission, says nothing about the file, so the operator must fix it.
         if !matches!(failure.kind(), ErrorKind::NotFound | ErrorKind::InvalidData) {
             return Err(failure);
         }
+        // If no snapshot is usable, the error names the newest one.
         first_failure.get_or_insert(failure);
     }
     Err(first_failure.unwrap_or_else(|| damaged("the log lacks entries after its last snapshot")))
@@ -99,21 +114,36 @@ struct Cluster {
     roles: BTreeMap<u64, MemberRole>,
     /// Can also have other ids, because etcd 3.6 may write the members of a later entry into a snapshot.
     described: BTreeMap<u64, Description>,
+    /// etcd never accepts these ids again.
     removed: BTreeSet<u64>,
-    /// The ids that were members at some time: they have a row in the bucket, or have started.
+    /// See [`list_admitted`].
     admitted: BTreeSet<u64>,
 }
 
 impl Cluster {
-    /// etcd checks a change only when it applies the entry, so the log also has the changes that it has refused.
+    fn new(snapshot: SnapFile, admitted: BTreeSet<u64>) -> Self {
+        let mut roles = BTreeMap::new();
+        for id in snapshot.roles.voters {
+            roles.insert(id, MemberRole::Voter);
+        }
+        for id in snapshot.roles.learners {
+            roles.insert(id, MemberRole::Learner);
+        }
+        Self { roles, described: snapshot.described, removed: snapshot.removed, admitted }
+    }
+
+    /// Applies an entry after the snapshot. etcd checks a change only when it applies the entry, so the log also has the
+    /// changes that it has refused. The methods below repeat these checks.
     fn apply(&mut self, entry: &Entry) -> io::Result<()> {
         if entry.kind != MEMBERSHIP_CHANGE {
             self.publish(entry);
             return Ok(());
         }
         let Change { kind, id, member } = decode(&entry.data)?;
+        // A removal has no JSON.
         let member: Value = serde_json::from_slice(&member).unwrap_or_default();
         match kind {
+            // For Raft, a promotion adds a voter, so only the JSON tells the two apart.
             ADD_VOTER if member["isPromote"] == true => self.promote(id),
             ADD_VOTER => self.add(id, MemberRole::Voter, Description::of(&member)),
             ADD_LEARNER => self.add(id, MemberRole::Learner, Description::of(&member)),
@@ -135,10 +165,11 @@ impl Cluster {
     fn add(&mut self, id: u64, role: MemberRole, description: Description) {
         // The id depends only on the URLs and the second, so a quick script can get the same one twice.
         let is_id_used = self.roles.contains_key(&id) || self.removed.contains(&id);
-        // The limit is one learner, unless an option of etcd 3.6 raises it. The files do not have that option.
-        let exceeds_limit = role == MemberRole::Learner
-            && self.roles.values().any(|role| *role == MemberRole::Learner)
-            && !self.admitted.contains(&id);
+        // The limit is one learner, unless an option of etcd 3.6 raises it. The files do not have that option, so a
+        // further learner counts only if it is known to have become a member.
+        let has_learner = self.roles.values().any(|other| *other == MemberRole::Learner);
+        let exceeds_limit =
+            role == MemberRole::Learner && has_learner && !self.admitted.contains(&id);
         if is_id_used || exceeds_limit || self.has_other_member(id, &description.peer_urls) {
             return;
         }
@@ -168,9 +199,14 @@ impl Cluster {
 
     /// Returns whether a member with another id has one of these peer URLs.
     fn has_other_member(&self, id: u64, peer_urls: &[String]) -> bool {
-        let others = self.roles.keys().filter(|other| **other != id);
-        let mut used = others.filter_map(|it| self.described.get(it)).flat_map(|it| &it.peer_urls);
-        used.any(|url| peer_urls.contains(url))
+        // `described` also has removed members, whose URLs are free again.
+        for other_id in self.roles.keys() {
+            let Some(other) = self.described.get(other_id) else { continue };
+            if *other_id != id && other.peer_urls.iter().any(|url| peer_urls.contains(url)) {
+                return true;
+            }
+        }
+        false
     }
 
     /// Reads an entry that the snapshot covers. The snapshot of a restore has no names, but its log has them.
@@ -181,13 +217,13 @@ impl Cluster {
         let Change { kind, id, member } = decode(&entry.data)?;
         if kind == ADD_VOTER {
             let member = serde_json::from_slice(&member).unwrap_or_default();
-            self.complete(id, Description::of(&member));
+            self.fill_in_name(id, Description::of(&member));
         }
         Ok(())
     }
 
     /// Takes the name from an earlier description if the member has not published one.
-    fn complete(&mut self, id: u64, earlier: Description) {
+    fn fill_in_name(&mut self, id: u64, earlier: Description) {
         if let Some(description) = self.described.get_mut(&id)
             && description.published.name.is_empty()
         {
@@ -198,7 +234,9 @@ impl Cluster {
     fn list(&self) -> io::Result<Vec<(Member, MemberRole)>> {
         let mut members = Vec::new();
         for (&id, &role) in &self.roles {
-            let Some(member) = self.described.get(&id).and_then(|it| it.convert(id)) else {
+            let Some(member) =
+                self.described.get(&id).and_then(|description| description.convert(id))
+            else {
                 return Err(damaged(format!("the member {id:x} has no usable peer URL")));
             };
             members.push((member, role));

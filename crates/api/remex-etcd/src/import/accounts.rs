@@ -50,10 +50,14 @@ impl Accounts {
             }
             Ok(())
         })?;
-        database
-            .visit("authUsers", &mut |it| decode(it.value).map(|it| accounts.users.push(it)))?;
-        database
-            .visit("authRoles", &mut |it| decode(it.value).map(|it| accounts.roles.push(it)))?;
+        database.visit("authUsers", &mut |entry| {
+            accounts.users.push(decode(entry.value)?);
+            Ok(())
+        })?;
+        database.visit("authRoles", &mut |entry| {
+            accounts.roles.push(decode(entry.value)?);
+            Ok(())
+        })?;
         Ok(accounts)
     }
 }

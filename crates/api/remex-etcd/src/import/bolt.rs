@@ -1,4 +1,8 @@
-//! Reads a database of bbolt, the storage library of etcd. Numbers are little-endian.
+//! Reads a database of bbolt, the storage library of etcd.
+//!
+//! The file consists of pages. Each table, or *bucket*, is a B+ tree of branches and leaves, and one further tree has the
+//! buckets as its values. The pages 0 and 1 point to that tree, and transactions overwrite them in turn. Numbers are
+//! little-endian:
 //!
 //! ```text
 //! page:           u64 id, u16 kind, u16 number of elements, u32 number of further pages, elements, keys and values
@@ -49,19 +53,23 @@ pub(crate) fn decode<M: prost::Message + Default>(bytes: &[u8]) -> io::Result<M>
     M::decode(bytes).map_err(|error| damaged(format!("an entry is invalid: {error}")))
 }
 
+/// Returns the bytes at a position, which may come from a damaged page.
 fn field<const N: usize>(bytes: &[u8], at: usize) -> io::Result<[u8; N]> {
     let found = bytes.get(at..).and_then(<[u8]>::first_chunk);
     found.copied().ok_or_else(|| damaged("a field is outside of its page"))
 }
 
+/// Reads a `u32`.
 fn length(bytes: &[u8], at: usize) -> io::Result<usize> {
     Ok(u32::from_le_bytes(field(bytes, at)?) as usize)
 }
 
+/// Reads a `u64`.
 fn number(bytes: &[u8], at: usize) -> io::Result<u64> {
     field(bytes, at).map(u64::from_le_bytes)
 }
 
+/// Returns the FNV-1a hash.
 pub(crate) fn checksum(bytes: &[u8]) -> u64 {
     let add = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
     bytes.iter().fold(0xcbf2_9ce4_8422_2325, add)
@@ -78,6 +86,7 @@ pub(crate) struct Entry<'a> {
 
 type Visit<'a> = &'a mut dyn FnMut(Entry<'_>) -> io::Result<ControlFlow<()>>;
 
+/// The content of the page 0 or 1.
 #[derive(Clone, Copy, Debug)]
 struct Meta {
     page_bytes: u64,
@@ -114,10 +123,10 @@ pub(crate) struct Database<'a> {
 impl<'a> Database<'a> {
     /// Opens the database in the first `bytes` of a file.
     pub(crate) fn open(file: &'a File, bytes: u64) -> io::Result<Self> {
-        // With one damaged header, the other one may describe an older state.
-        let first = Meta::read(file, 0);
-        let both = first.and_then(|first| Some((first, Meta::read(file, first.page_bytes)?)));
-        let (first, second) = both.ok_or_else(|| damaged("its header is damaged or incomplete"))?;
+        // Both headers must be valid. With one damaged header, the other one may describe an older state.
+        let invalid = || damaged("its header is damaged or incomplete");
+        let first = Meta::read(file, 0).ok_or_else(invalid)?;
+        let second = Meta::read(file, first.page_bytes).ok_or_else(invalid)?;
         let meta = if first.transaction >= second.transaction { first } else { second };
         let needed = meta.pages.saturating_mul(meta.page_bytes);
         if needed > bytes {
@@ -156,22 +165,28 @@ impl<'a> Database<'a> {
             Ok(ControlFlow::Break(()))
         })?;
         let Some((header, offset)) = found else { return Ok(false) };
-        match (number(&header, 0)?, header.get(BUCKET_BYTES..)) {
-            (0, Some(leaf)) => drop(visit_leaf(leaf, offset + BUCKET_BYTES as u64, start, visit)?),
-            (0, None) => {}
-            (root, _) => self.walk(root, start, visit)?,
+        let root = number(&header, 0)?;
+        if root != 0 {
+            self.walk(root, start, visit)?;
+        } else if let Some(leaf) = header.get(BUCKET_BYTES..) {
+            // A small bucket has no page of its own.
+            visit_leaf(leaf, offset + BUCKET_BYTES as u64, start, visit).map(drop)?;
         }
         Ok(true)
     }
 
+    /// Visits the entries of one tree in order, from the key `start` on.
     fn walk(&self, root: u64, start: &[u8], visit: Visit<'_>) -> io::Result<()> {
-        let (mut pending, mut unread, mut page) = (vec![root], self.meta.pages, Vec::new());
+        let mut pending = vec![root];
+        let mut unread = self.meta.pages;
+        let mut page = Vec::new();
         while let Some(id) = pending.pop() {
             let pages = self.read_page(id, &mut page)?;
-            unread = unread
-                .checked_sub(pages)
-                .filter(|_| pending.len() < PENDING_PAGES_MAX)
-                .ok_or_else(|| damaged("its pages do not form a tree"))?;
+            // In a tree, no page comes twice.
+            if pages > unread || pending.len() >= PENDING_PAGES_MAX {
+                return Err(damaged("its pages do not form a tree"));
+            }
+            unread -= pages;
             if u16::from_le_bytes(field(&page, 8)?) == BRANCH {
                 add_children(&page, start, &mut pending)?;
             } else if visit_leaf(&page, id * self.meta.page_bytes, start, visit)?.is_break() {
@@ -187,7 +202,8 @@ impl<'a> Database<'a> {
         if !(2..self.meta.pages).contains(&id) {
             return Err(invalid());
         }
-        let (mut header, offset) = ([0; HEADER_BYTES], id * self.meta.page_bytes);
+        let offset = id * self.meta.page_bytes;
+        let mut header = [0; HEADER_BYTES];
         self.file.read_exact_at(&mut header, offset)?;
         let pages = length(&header, 12)? as u64 + 1;
         let bytes = pages.saturating_mul(self.meta.page_bytes);
@@ -212,6 +228,7 @@ fn add_children(page: &[u8], start: &[u8], pending: &mut Vec<u64>) -> io::Result
         pending.push(number(page, element + 8)?);
         let key = element.saturating_add(length(page, element)?);
         let first_key = page.get(key..key.saturating_add(length(page, element + 4)?));
+        // The earlier children have only keys before `start`.
         if first_key.is_some_and(|first_key| !start.is_empty() && first_key <= start) {
             break;
         }
@@ -219,6 +236,7 @@ fn add_children(page: &[u8], start: &[u8], pending: &mut Vec<u64>) -> io::Result
     Ok(())
 }
 
+/// Visits the entries of a leaf from the key `start` on. `offset` is the position of the leaf in the file.
 fn visit_leaf(
     page: &[u8],
     offset: u64,
@@ -228,17 +246,20 @@ fn visit_leaf(
     if u16::from_le_bytes(field(page, 8)?) != LEAF {
         return Err(damaged(format!("the page at byte {offset} has an unexpected kind")));
     }
-    let mut end = 0;
+    let invalid = || damaged(format!("the page at byte {offset} has an invalid entry"));
+    let mut previous_end = 0;
     for element in elements(page)? {
-        let key = element.saturating_add(length(page, element + 4)?);
-        let value = key.saturating_add(length(page, element + 8)?);
-        // Entries do not overlap, so the work for a page is proportional to its size.
-        let is_in_order = key >= end;
-        end = value.saturating_add(length(page, element + 12)?);
-        let found = page.get(key..value).zip(page.get(value..end)).filter(|_| is_in_order);
-        let invalid = || damaged(format!("the page at byte {offset} has an invalid entry"));
-        let offset = offset.saturating_add(value as u64);
-        let (key, value) = found.ok_or_else(invalid)?;
+        let key_start = element.saturating_add(length(page, element + 4)?);
+        let value_start = key_start.saturating_add(length(page, element + 8)?);
+        let end = value_start.saturating_add(length(page, element + 12)?);
+        // Entries must not overlap, so that the work for a page is proportional to its size.
+        if key_start < previous_end {
+            return Err(invalid());
+        }
+        previous_end = end;
+        let key = page.get(key_start..value_start).ok_or_else(invalid)?;
+        let value = page.get(value_start..end).ok_or_else(invalid)?;
+        let offset = offset.saturating_add(value_start as u64);
         if key >= start && visit(Entry { key, value, offset })?.is_break() {
             return Ok(ControlFlow::Break(()));
         }

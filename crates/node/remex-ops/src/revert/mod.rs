@@ -1,6 +1,14 @@
 //! Gives a key or a prefix its state of an earlier moment, as one new revision.
 //!
-//! - The write has a [`Guard`](remex_model::Guard) for the whole range, so it fails if any key differs from what was read.
+//! A revert is no command of the log. The node that receives it does the work, and the cluster sees an ordinary write:
+//!
+//! 1. Compare the current keys with the earlier ones, and plan a put or a delete for each difference (`plan`).
+//! 2. Send these writes with a [`Guard`](remex_model::Guard) for the whole range, so that they fail if any key differs
+//!    from what was read.
+//! 3. If they fail in this way, begin again, unless the caller has approved a preview of the first plan.
+//!
+//! A dry run ends after the first step. Further rules:
+//!
 //! - The state of a key is its value and its lease. `leases` has the rules for a lease that cannot return.
 //! - A revert above the limits of one write is refused, unless the caller asks for steps.
 //! - The earlier state comes from the history, or from the keys of a backup that the caller sends.
@@ -60,18 +68,25 @@ impl Revert {
     /// Writes the changes that a dry run has returned, and fails if the keys have changed since.
     #[must_use]
     pub fn as_previewed(self, preview: &Reverted) -> Self {
-        let (to, if_revision) = (Moment::Revision(preview.to.get()), Some(preview.revision));
+        // An age such as "10 minutes ago" would mean a later state by now.
+        let to = Moment::Revision(preview.to.get());
+        let if_revision = Some(preview.revision);
         Self { to, if_revision, is_dry_run: false, ..self }
     }
 
-    /// Returns the prefix whose keys are reverted. Each step has another start, so only the end shows its length.
+    /// Returns the prefix whose keys are reverted, or `None` for another kind of range.
     fn selected_prefix(&self) -> Option<&[u8]> {
+        // Each step has another start, so only the end shows the length: the range of `app/` ends at `app0`.
         let length = self.range.end.as_ref()?.len();
         let prefix = self.range.start.get(..length)?;
-        (KeyRange::prefix(prefix.to_vec()).end == self.range.end).then_some(prefix)
+        if KeyRange::prefix(prefix.to_vec()).end != self.range.end {
+            return None;
+        }
+        Some(prefix)
     }
 
-    /// Returns the bytes by which the store recognizes a retry.
+    /// Returns the bytes by which the store recognizes a retry. The writes cannot serve for that, because a retry computes
+    /// them from a later state.
     fn identifier(&self, saved: Option<&SavedKeys>) -> Bytes {
         let mut out = Vec::new();
         let mut encoder = Encoder::new(&mut out);
@@ -144,26 +159,34 @@ pub async fn revert_to_backup(
     execute(call, revert, Some(saved), request_key).await
 }
 
+/// Plans and writes a revert, and repeats both while other clients change its keys.
 async fn execute(
     call: &Call,
     revert: &Revert,
     saved: Option<&SavedKeys>,
     request_key: Option<RequestKey>,
 ) -> Result<Reverted, Error> {
+    // The reads below take any range, so they would not return the usual error for the empty key.
     if revert.range.as_key().is_some_and(|key| key.as_bytes().is_empty()) {
         call.service().limits().admit_key(&Key::from(""))?;
     }
-    let key = request_key.filter(|_| !revert.is_dry_run);
+    // A dry run must neither use up an idempotency key, nor get the result that is stored for it.
+    let key = if revert.is_dry_run { None } else { request_key };
     let request =
         Request { range: revert.range.clone(), identifier: revert.identifier(saved), key };
-    let (mut first, follow_up) = (Some(call), call.clone().with_follow_up(true));
-    let (mut result, mut attempts) = (Reverted::default(), 0);
+    let follow_up = call.clone().with_follow_up(true);
+    let mut result = Reverted::default();
+    let mut attempts = 0;
     loop {
         attempts += 1;
-        let plan = prepare(first.take().unwrap_or(&follow_up), revert, saved, &mut result).await;
+        // Only the very first read counts for the rate limit of the caller.
+        let reader = if attempts == 1 { call } else { &follow_up };
+        let plan = prepare(reader, revert, saved, &mut result).await;
         let plan = match plan.map_err(with_oldest_target) {
             Ok(plan) => plan,
             Err(error) => {
+                // This may be the retry of a revert that has succeeded, although its history has expired since. The
+                // caller must then get that success.
                 let written = request.earlier_attempt(&follow_up, error).await?;
                 return repeated(&follow_up, revert, &written, result.to).await;
             }
@@ -173,11 +196,13 @@ async fn execute(
             let command = Command { writes: plan.writes(), ..Command::default() };
             Call::written(follow_up.check_write(command.into(), false).await?.outcome)?;
         }
+        // Even without changes, only a write can check `if_revision`, and store the idempotency key.
         let has_effect = result.count > 0 || revert.if_revision.is_some() || request.key.is_some();
         if revert.is_dry_run || !has_effect {
             return Ok(result);
         }
         match request.write(&follow_up, plan.guard.clone(), plan.writes()).await {
+            // The store has answered with the result of an earlier request, so this plan does not describe it.
             Ok(written) if written.repeated => {
                 return repeated(&follow_up, revert, &written, result.to).await;
             }
@@ -185,6 +210,7 @@ async fn execute(
                 return Ok(Reverted { revision, is_applied: result.count > 0, ..result });
             }
             Err(error) if error.code != ErrorCode::RevisionMismatch => return Err(error),
+            // Another client has changed a key. With `if_revision`, a new plan would write what the caller has not seen.
             Err(_) if revert.if_revision.is_none() && attempts < ATTEMPTS_MAX => {}
             Err(error) => {
                 let detail = format!("nothing was reverted, because {}", error.detail);
@@ -206,7 +232,7 @@ fn with_oldest_target(error: Error) -> Error {
     error.hint(hint)
 }
 
-/// Plans the revert, and describes it in `result`.
+/// Plans the revert, and describes it in `result`. After an error, `result` keeps what was known by then.
 async fn prepare(
     call: &Call,
     revert: &Revert,
@@ -214,15 +240,16 @@ async fn prepare(
     result: &mut Reverted,
 ) -> Result<Plan, Error> {
     let range = &revert.range;
-    let newest = List { range: range.clone(), limit: 1, keys_only: true, ..List::default() };
-    // After this read, the node has all acknowledged writes.
-    let newest = call.list(newest, Consistency::Linearizable).await?.revision;
+    // After this small read, the node has all acknowledged writes. So the later reads need not ask the leader.
+    let first_key = List { range: range.clone(), limit: 1, keys_only: true, ..List::default() };
+    let newest = call.list(first_key, Consistency::Linearizable).await?.revision;
     let call = &call.clone().with_follow_up(true);
     let source = match saved {
         Some(saved) => Source::Backup(saved),
         None => Source::History(resolve_up_to(newest, call, range, revert.to).await?.min(newest)),
     };
     result.to = source.revision();
+    // The plan starts from the state that the caller has seen, so its guard fails if a key has changed since.
     let base = Moment::Revision(revert.if_revision.unwrap_or(newest).get());
     result.revision = resolve_up_to(newest, call, range, base).await?;
     // Beyond the saved keys of this step, every key would seem to be missing in the backup.
@@ -232,13 +259,16 @@ async fn prepare(
         covered.end = Some(end.bytes().clone());
     }
     let plan = Plan::new(call, &covered, result.revision, source, !revert.in_steps).await?;
-    if let Some(refusal) = plan.refusal(call).filter(|_| !revert.in_steps) {
+    if !revert.in_steps
+        && let Some(refusal) = plan.refusal(call)
+    {
         return Err(refusal);
     }
     plan.authorize(call).await?;
     result.count = plan.changes.len();
     result.warnings = plan.warnings();
     result.next = plan.next().or(saved_end);
+    // The prefix `app/dev` also selects `app/devices`, which the user may not have meant.
     if let Some(prefix) = revert.selected_prefix() {
         let mut effects = SideEffects::default();
         for change in &plan.changes {
@@ -246,36 +276,51 @@ async fn prepare(
         }
         result.warnings.extend(effects.warnings());
     }
-    // Nothing that can fail may follow the write.
+    // This comes before the write, because an error after it would hide that the keys have changed.
     result.changes = describe(plan.changes.clone()).await?;
     Ok(plan)
 }
 
-/// Describes a stored outcome with the changes in the history.
+/// Returns the result of an earlier request with the same idempotency key. The store has kept only the revision and the
+/// outcome of each write, so the changes come from the history.
 async fn repeated(
     call: &Call,
     revert: &Revert,
     written: &Written,
     to: Revision,
 ) -> Result<Reverted, Error> {
-    let (revision, count) = (written.revision, written.results.len());
+    let revision = written.revision;
+    let count = written.results.len();
+    let is_applied = count > 0;
     let mut read = ReadHistory::default();
-    (read.range, read.from, read.limit) = (revert.range.clone(), Some(revision), count);
-    read.start = (count > 0).then_some(HistoryPosition { revision, after: None });
-    let (mut first_page, mut next) = (Vec::new(), Key::new(revert.range.start.clone()));
+    read.range = revert.range.clone();
+    read.from = Some(revision);
+    read.limit = count;
+    // Without a write, the changes at this revision are those of another client.
+    if is_applied {
+        read.start = Some(HistoryPosition { revision, after: None });
+    }
+
+    // The result lists only the first page, but the next step depends on the last one.
+    let mut first_page = Vec::new();
+    let mut next_start = Key::new(revert.range.start.clone());
     while read.start.is_some() {
         let page = call.history(read.clone(), Consistency::Stale).await;
+        // The error of a read would claim that nothing was written.
         let page = page.map_err(Error::effect_unknown)?;
         // The end of the step is not stored, but no key after its last change was written.
-        next = page.changes.last().map_or(next, |change| successor(&change.key));
+        if let Some(last) = page.changes.last() {
+            next_start = successor(&last.key);
+        }
         read.start = page.next;
         if first_page.is_empty() {
             first_page = page.changes;
         }
     }
+
     let changes = describe(first_page).await.map_err(Error::effect_unknown)?;
-    let next = Some(next).filter(|next| revert.in_steps && revert.range.contains(next.as_bytes()));
-    let is_applied = count > 0;
+    let has_next_step = revert.in_steps && revert.range.contains(next_start.as_bytes());
+    let next = if has_next_step { Some(next_start) } else { None };
     let warnings = Vec::new();
     Ok(Reverted { to, revision, is_applied, is_repeated: true, count, changes, warnings, next })
 }
@@ -287,9 +332,10 @@ async fn repeated(
 pub async fn earlier_value(call: &Call, key: &Key, revision: Revision) -> Result<Value, Error> {
     let options = ReadOptions { min_revision: None, at: Some(revision) };
     let found = call.get(Get { key: key.clone(), options }, Consistency::Linearizable).await?;
-    found.record.map(|record| record.value).ok_or_else(|| {
+    let Some(record) = found.record else {
         let key = String::from_utf8_lossy(key.as_bytes());
         let detail = format!("the key `{key}` did not exist at revision {revision}");
-        Error::new(ErrorCode::KeyNotFound, detail)
-    })
+        return Err(Error::new(ErrorCode::KeyNotFound, detail));
+    };
+    Ok(record.value)
 }

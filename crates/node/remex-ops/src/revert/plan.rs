@@ -1,14 +1,23 @@
 //! [`Plan`]: the writes of a revert, up to the limits of one atomic write.
+//!
+//! A plan is made in two passes over the range, both in the order of the keys:
+//!
+//! 1. Find the keys that differ from their earlier state, and decide what to write for each.
+//! 2. Count all current keys, also the unchanged ones. The [`Guard`] needs their number to notice a delete.
+//!
+//! Either pass can reach a limit. The plan then *ends* before that key, and drops what it has found beyond it. So a plan
+//! always covers a gapless first part of the range, and a further step can continue at [`Plan::next`].
 
 use std::collections::BTreeMap;
 
 use remex_model::auth::Verb;
 use remex_model::{
-    Consistency, Error, ErrorCode, Guard, Key, KeyRange, List, ReadOptions, Revision, Write,
+    Consistency, Error, ErrorCode, Guard, Item, Key, KeyRange, Limits, List, ReadOptions, Revision,
+    Write,
 };
 
 use super::SavedKeys;
-use super::leases::{Leases, Warning};
+use super::leases::{Decision, Leases, Warning};
 use crate::Call;
 use crate::deadline::now;
 use crate::diff::{self, ChangedKey, Comparison, ComparisonPage};
@@ -19,11 +28,24 @@ const READ_KEYS: usize = 1000;
 /// The limit that has ended a plan before the end of its range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Limit {
+    /// The number of writes in one batch.
     Writes,
+    /// The size of the written keys and values.
     RequestBytes,
+    /// The number of keys that a guard may check.
     RangeKeys,
+    /// The stored data that every node must check or replace when it applies the write.
     Work,
+    /// The deadline of the request.
     Time,
+}
+
+/// Where a plan ends before the end of its range, and why.
+#[derive(Debug)]
+struct End {
+    /// The first key that the plan does not cover.
+    key: Key,
+    limit: Limit,
 }
 
 /// Where the earlier state is.
@@ -56,11 +78,14 @@ pub(super) struct Plan {
     pub(super) guard: Guard,
     /// The keys with their current and their earlier records. The latter have the leases to write.
     pub(super) changes: Vec<ChangedKey>,
-    /// The first key that the plan does not cover, and the reason.
-    end: Option<(Key, Limit)>,
+    /// `None` if the plan covers its whole range.
+    end: Option<End>,
     warnings: Vec<(Key, Warning)>,
-    /// Number and size of the found changes, including those beyond the limits.
-    found: (usize, usize),
+    /// Number of the found changes, including those beyond the end.
+    found_count: usize,
+    /// The size of their keys and new values.
+    found_bytes: usize,
+    /// The size of the current values in `changes`.
     replaced_bytes: usize,
     /// Whether the whole range was searched for changes.
     has_found_all: bool,
@@ -77,54 +102,54 @@ impl Plan {
         counts_all: bool,
     ) -> Result<Self, Error> {
         let mut plan = Self::default();
-        (plan.guard.range, plan.guard.revision) = (range.clone(), base);
+        plan.guard.range = range.clone();
+        plan.guard.revision = base;
         plan.find_changes(call, source, counts_all).await?;
+        // This comes second, because the work for a key depends on whether the plan replaces it.
         plan.count_keys(call).await?;
         Ok(plan)
     }
 
+    /// Makes the first pass.
     async fn find_changes(
         &mut self,
         call: &Call,
         source: Source<'_>,
         counts_all: bool,
     ) -> Result<(), Error> {
-        let (limits, mut leases) = (call.service().limits(), Leases::default());
+        let limits = call.service().limits();
+        let mut leases = Leases::default();
         let is_single = self.guard.range.as_key().is_some();
-        let end = now() + call.deadline().saturating_duration_since(now()) / 2;
+        // The other half of the time is for the second pass and the write.
+        let time_left = call.deadline().saturating_duration_since(now());
+        let search_deadline = now() + time_left / 2;
         let mut rest =
             Comparison::new(self.guard.range.clone(), self.guard.revision, source.revision());
         loop {
             let page = source.compare(call, &rest).await?;
             for mut change in page.keys {
-                let (lease, warning) = leases.decide(call, &change, is_single).await?;
-                if let Some(warning) = warning.filter(|_| self.end.is_none()) {
-                    self.warnings.push((change.key.clone(), warning));
+                let decision = leases.decide(call, &change, is_single).await?;
+                if let Some(warning) = decision.warning() {
+                    self.warn(&change.key, warning);
                 }
-                let Some(lease) = lease else { continue };
-                // Many such keys are the sign of a wrong backup.
-                let is_unsaved = matches!(source, Source::Backup(_)) && change.new.is_none();
-                if is_unsaved && self.end.is_none() {
-                    self.warnings.push((change.key.clone(), Warning::NotInBackup));
+                let Decision::Revert { lease, .. } = decision else { continue };
+                if let Some(earlier) = &mut change.new {
+                    earlier.lease = lease;
+                } else if matches!(source, Source::Backup(_)) {
+                    // Many such keys are the sign of a wrong backup.
+                    self.warn(&change.key, Warning::NotInBackup);
                 }
-                self.found.0 += 1;
-                self.found.1 += change.key.bytes().len();
-                if let Some(record) = &mut change.new {
-                    record.lease = lease;
-                    self.found.1 += record.value.bytes.len();
-                }
-                if self.found.0 > limits.batch_writes_max {
-                    self.end_at(change.key, Limit::Writes);
-                } else if self.found.1 > limits.request_bytes_max && self.found.0 > 1 {
-                    self.end_at(change.key, Limit::RequestBytes);
-                } else if self.end.is_none() {
-                    self.add(change);
-                }
+                self.add(change, &limits);
             }
-            self.has_found_all = page.next.is_none();
-            let Some(next) = page.next else { return Ok(()) };
-            if let Some(after) = next.after.as_ref().filter(|_| now() > end) {
-                self.end_at(successor(after), Limit::Time);
+            let Some(next) = page.next else {
+                self.has_found_all = true;
+                return Ok(());
+            };
+            // The search stops only after it has covered some key. Otherwise, the next step would repeat this one.
+            if let Some(last_covered) = &next.after
+                && now() > search_deadline
+            {
+                self.end_at(successor(last_covered), Limit::Time);
                 return Ok(());
             }
             if self.end.is_some() && !counts_all {
@@ -134,30 +159,59 @@ impl Plan {
         }
     }
 
-    /// Adds a change, unless the replaced values alone are too much work. This also bounds the memory of the plan.
-    fn add(&mut self, change: ChangedKey) {
-        self.replaced_bytes += change.old.as_ref().map_or(0, |record| record.value.bytes.len());
-        match self.replaced_bytes > Guard::WORK_BYTES_MAX {
-            true => self.end_at(change.key, Limit::Work),
-            false => self.changes.push(change),
+    /// Adds a warning, unless its key belongs to a later step.
+    fn warn(&mut self, key: &Key, warning: Warning) {
+        if self.end.is_none() {
+            self.warnings.push((key.clone(), warning));
         }
     }
 
-    /// Counts the keys that the guard compares.
+    /// Adds a change, or ends the plan before it if it exceeds a limit. After the end, only counts it.
+    fn add(&mut self, change: ChangedKey, limits: &Limits) {
+        self.found_count += 1;
+        self.found_bytes += change.key.bytes().len();
+        if let Some(earlier) = &change.new {
+            self.found_bytes += earlier.value.bytes.len();
+        }
+        if self.end.is_some() {
+            return;
+        }
+        if self.found_count > limits.batch_writes_max {
+            self.end_at(change.key, Limit::Writes);
+            return;
+        }
+        // The first change passes at any size, because a step without changes would never get beyond it.
+        if self.found_bytes > limits.request_bytes_max && self.found_count > 1 {
+            self.end_at(change.key, Limit::RequestBytes);
+            return;
+        }
+        // The second pass computes the exact work. But the plan keeps these values, so its memory needs a bound now.
+        if let Some(current) = &change.old {
+            self.replaced_bytes += current.value.bytes.len();
+        }
+        if self.replaced_bytes > Guard::WORK_BYTES_MAX {
+            self.end_at(change.key, Limit::Work);
+            return;
+        }
+        self.changes.push(change);
+    }
+
+    /// Makes the second pass: counts the keys that the guard compares, as far as the nodes accept the work for them.
     async fn count_keys(&mut self, call: &Call) -> Result<(), Error> {
         let options = ReadOptions { min_revision: None, at: Some(self.guard.revision) };
         let range = self.guard.range.clone();
-        let (mut list, mut work) =
-            (List { range, limit: READ_KEYS, options, ..List::default() }, 0);
+        let mut list = List { range, limit: READ_KEYS, options, ..List::default() };
+        let mut work = 0;
         loop {
             let page = call.list(list.clone(), Consistency::Stale).await?;
             for item in page.items {
-                let bytes = item.key.bytes().len() + item.record.value.bytes.len();
-                let is_replaced = self.changes.binary_search_by(|it| it.key.cmp(&item.key)).is_ok();
-                work += bytes / 2 + if is_replaced { bytes } else { 0 };
-                let is_full = self.guard.keys == Write::LARGE_RANGE_KEYS_MAX;
-                if is_full || work > Guard::WORK_BYTES_MAX {
-                    self.end_at(item.key, if is_full { Limit::RangeKeys } else { Limit::Work });
+                if self.guard.keys == Write::LARGE_RANGE_KEYS_MAX {
+                    self.end_at(item.key, Limit::RangeKeys);
+                    return Ok(());
+                }
+                work += self.work_for(&item);
+                if work > Guard::WORK_BYTES_MAX {
+                    self.end_at(item.key, Limit::Work);
                     return Ok(());
                 }
                 self.guard.keys += 1;
@@ -169,25 +223,39 @@ impl Plan {
         }
     }
 
+    /// Returns what a current key counts for [`Guard::WORK_BYTES_MAX`]: half its size for the comparison, and its whole
+    /// size in addition if the plan replaces it.
+    fn work_for(&self, item: &Item) -> usize {
+        let bytes = item.key.bytes().len() + item.record.value.bytes.len();
+        let is_replaced = self.changes.binary_search_by(|change| change.key.cmp(&item.key)).is_ok();
+        if is_replaced { bytes / 2 + bytes } else { bytes / 2 }
+    }
+
     /// Ends the plan before a key, unless it ends earlier.
     fn end_at(&mut self, key: Key, limit: Limit) {
-        if self.guard.range.contains(key.as_bytes()) {
-            self.guard.range.end = Some(key.bytes().clone());
-            self.changes.retain(|change| change.key < key);
-            self.warnings.retain(|(other, _)| *other < key);
-            self.end = Some((key, limit));
+        if !self.guard.range.contains(key.as_bytes()) {
+            return;
         }
+        self.guard.range.end = Some(key.bytes().clone());
+        // The second pass can end the plan before changes that the first one has added.
+        self.changes.retain(|change| change.key < key);
+        self.warnings.retain(|(warned, _)| *warned < key);
+        self.end = Some(End { key, limit });
     }
 
     /// Returns the start of the part of the range that the plan does not cover.
     pub(super) fn next(&self) -> Option<Key> {
-        self.end.as_ref().map(|(key, _)| key.clone())
+        self.end.as_ref().map(|end| end.key.clone())
     }
 
     /// Returns the error for a revert that must be one write, if the plan does not cover its range.
     pub(super) fn refusal(&self, call: &Call) -> Option<Error> {
-        let (limits, (count, bytes)) = (call.service().limits(), self.found);
-        let reason = match self.end.as_ref()?.1 {
+        let end = self.end.as_ref()?;
+        let limits = call.service().limits();
+        let count = self.found_count;
+        let bytes = self.found_bytes;
+        let reason = match end.limit {
+            // The count continues after the end, so it can exceed its limit although another one has ended the plan.
             _ if count > limits.batch_writes_max => {
                 format!("the limit is {} (max-batch-ops)", limits.batch_writes_max)
             }
@@ -215,34 +283,46 @@ impl Plan {
 
     /// Checks that the caller may write each changed key, so that a dry run fails like the revert.
     pub(super) async fn authorize(&self, call: &Call) -> Result<(), Error> {
-        let mut parts = Vec::new();
+        // The parts of the range that the caller may write. They save a check for each key.
+        let mut writable: Vec<KeyRange> = Vec::new();
         for ChangedKey { key, .. } in &self.changes {
-            if !parts.iter().any(|part: &KeyRange| part.contains(key.as_bytes())) {
-                let range = KeyRange { start: key.bytes().clone(), ..self.guard.range.clone() };
-                call.permitted(Verb::Write, KeyRange::single(key), Consistency::Stale).await?;
-                parts = call.permitted(Verb::Write, range, Consistency::Stale).await?;
+            if writable.iter().any(|part| part.contains(key.as_bytes())) {
+                continue;
             }
+            // For a single key, this fails with an error that names it. For a range, it only returns fewer parts.
+            call.permitted(Verb::Write, KeyRange::single(key), Consistency::Stale).await?;
+            let rest = KeyRange { start: key.bytes().clone(), ..self.guard.range.clone() };
+            writable = call.permitted(Verb::Write, rest, Consistency::Stale).await?;
         }
         Ok(())
     }
 
+    /// Returns a put for each key that existed, and a delete for each newer one.
     pub(super) fn writes(&self) -> Vec<Write> {
-        let write = |ChangedKey { key, new, .. }: &ChangedKey| match new {
-            Some(new) => {
-                Write::Put { key: key.clone(), value: new.value.clone(), lease: new.lease }
-            }
-            None => Write::Delete { key: key.clone() },
-        };
-        self.changes.iter().map(write).collect()
+        let mut writes = Vec::with_capacity(self.changes.len());
+        for change in &self.changes {
+            let key = change.key.clone();
+            writes.push(match &change.new {
+                Some(earlier) => {
+                    Write::Put { key, value: earlier.value.clone(), lease: earlier.lease }
+                }
+                None => Write::Delete { key },
+            });
+        }
+        writes
     }
 
-    /// Returns one sentence for each kind of warning.
+    /// Returns one sentence for each kind of warning, with its first key as an example.
     pub(super) fn warnings(&self) -> Vec<String> {
-        let mut kinds = BTreeMap::new();
+        let mut keys_by_warning: BTreeMap<Warning, Vec<&Key>> = BTreeMap::new();
         for (key, warning) in &self.warnings {
-            kinds.entry(*warning).or_insert((key, 0)).1 += 1;
+            keys_by_warning.entry(*warning).or_default().push(key);
         }
-        kinds.into_iter().map(|(warning, (first, count))| warning.describe(first, count)).collect()
+        let mut sentences = Vec::new();
+        for (warning, keys) in keys_by_warning {
+            sentences.push(warning.describe(keys[0], keys.len()));
+        }
+        sentences
     }
 }
 

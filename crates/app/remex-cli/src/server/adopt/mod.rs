@@ -148,7 +148,7 @@ impl Adoption {
     }
 
     /// Makes the directory of etcd private, because a copied folder `member` can be readable for all users. The node
-    /// closes only its own folder.
+    /// itself does that only for the folder `remex`.
     fn close_to_others(&self) -> Result<(), Inaccessible> {
         let names = lookup::list_contents(&self.data_dir)?;
         let own_names = ["member", FOLDER, outdated::GUARD];
@@ -227,6 +227,7 @@ impl Adoption {
         Ok(Some(file))
     }
 
+    /// Checks that etcd's log exists and is readable.
     fn check_log(&self) -> Result<(), Failure> {
         self.check_log_readable()?;
         if self.list_log_files()?.is_empty() {
@@ -239,8 +240,10 @@ impl Adoption {
     /// Reads the files of a stopped etcd.
     fn read(&self) -> Result<Found, Failure> {
         self.check_log()?;
-        let member = EtcdMember::read(&self.data_dir.join(DATABASE), &self.wal_dir);
-        self.examine(member.map_err(|error| self.unreadable(error))?)
+        let database = self.data_dir.join(DATABASE);
+        let member =
+            EtcdMember::read(&database, &self.wal_dir).map_err(|error| self.unreadable(error))?;
+        self.examine(member)
     }
 
     /// Reads the keys of a member, and describes it for the agreement with the others.

@@ -50,7 +50,7 @@ pub(super) async fn run(adoption: &Adoption, found: Found, server: &Server) -> R
     if let Some(loss) = loss {
         tracing::warn!("{loss}");
     }
-    // The first swapped member must refuse, while the others still run etcd and have a quorum.
+    // Every member checks the accounts, so that the first swapped one refuses while the others still have a quorum in etcd.
     if let (Ok(data), Some(etcd)) = (&state, &server.etcd) {
         for loss in adoption.check_accounts(data, etcd.accepts_account_loss)? {
             tracing::warn!("{loss}");

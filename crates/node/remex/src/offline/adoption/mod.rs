@@ -200,8 +200,8 @@ impl Adopter {
             };
             failures.insert(address, reason);
         }
-        offers
-            .insert(self.origin.id, Participant { member: handshake.node.clone(), offer: *offer });
+        let own = Participant { member: handshake.node.clone(), offer: *offer };
+        offers.insert(self.origin.id, own);
         agreement::decide(&self.origin, &offers, &failures, security.tls.is_some())
     }
 
@@ -260,7 +260,7 @@ impl Adopter {
     pub async fn finish(mut self, data_dir: &Path) -> Result<(), OpenError> {
         // The node will listen on the same ports.
         self.listeners.shutdown().await;
-        // The engine then has a conversion that is incomplete, or differs from the data of the cluster.
+        // Without `store`, the engine has a conversion that is incomplete, or differs from the data of the cluster.
         if !self.identity.has_log {
             self.directory.remove_engine()?;
         }
@@ -280,7 +280,7 @@ impl Adopter {
     }
 }
 
-/// Returns a reason that stays the same while the situation does, so that it is logged once.
+/// Explains why a member has not responded. The text stays the same while the situation does, so that it is logged once.
 fn explain(error: &io::Error) -> String {
     match remex_tls::explain_peer_failure(error, "this node", "that node") {
         Some(reason) => reason,

@@ -445,7 +445,8 @@ mod tests {
     fn process_with_higher_session_takes_precedence_without_leader() {
         let cluster = cluster(Marks::default());
         follow(&cluster, None);
-        let (second, third) = (connect(&cluster, 2, 5), connect(&cluster, 3, 3000));
+        let second = connect(&cluster, 2, 5);
+        let third = connect(&cluster, 3, 3000);
         let connected_to =
             |id, session| Vitals { sessions: vec![(NodeId(id), session)], ..Vitals::default() };
         cluster.receive_vitals(&third, connected_to(2, 4));
@@ -464,7 +465,8 @@ mod tests {
     fn only_the_leader_closes_connections_while_it_is_known() {
         let cluster = cluster(Marks::default());
         follow(&cluster, Some(NodeId(3)));
-        let (second, third) = (connect(&cluster, 2, 5), connect(&cluster, 3, 3000));
+        let second = connect(&cluster, 2, 5);
+        let third = connect(&cluster, 3, 3000);
         cluster.receive_vitals(&third, Vitals { leads: true, ..Vitals::default() });
         let sessions = vec![(NodeId(3), u64::MAX)];
         cluster.receive_vitals(&second, Vitals { leads: true, sessions, ..Vitals::default() });

@@ -266,7 +266,8 @@ mod tests {
 
     /// Returns node 1 of three connected nodes.
     fn cluster(leader: u64) -> Cluster {
-        let (marks, security) = (Marks::default(), crate::Security::default());
+        let marks = Marks::default();
+        let security = crate::Security::default();
         let cluster = Cluster::new(ClusterId(9), member(1), 1, Arc::default(), marks, security);
         cluster.update(&Arc::new(Membership::initial([1, 2, 3].map(member))));
         cluster.status.update(|values| values.leadership.leader = Some(NodeId(leader)));
@@ -343,8 +344,8 @@ mod tests {
         let cluster = cluster(1);
         cluster.peers().values().for_each(|peer| *lock(&peer.contact) = None);
         cluster.status.update(|values| {
-            (values.leadership.role, values.turned_at) =
-                (Role::Leader, Some(Instant::now() - STUCK));
+            values.leadership.role = Role::Leader;
+            values.turned_at = Some(Instant::now() - STUCK);
         });
         cluster.withdraw_stuck_leader();
         assert_eq!(cluster.obstacle(NodeId(1)).unwrap().cause, Cause::DiskHangs);

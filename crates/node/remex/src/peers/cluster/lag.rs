@@ -117,7 +117,8 @@ mod tests {
     /// Observes a member every 100 ms. `positions` returns its last entry and that of the leader for each step.
     /// Returns the steps at which the member begins or ceases to lag.
     fn changes(steps: u32, positions: impl Fn(u64) -> (u64, u64)) -> Vec<u32> {
-        let (mut lags, start) = (Lags::default(), Instant::now());
+        let mut lags = Lags::default();
+        let start = Instant::now();
         let has_changed = |step: &u32| {
             let (matched, last) = positions((*step).into());
             let progress = Progress {

@@ -151,7 +151,8 @@ mod tests {
     async fn queue_frees_its_memory_when_the_peer_has_caught_up() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let stream = Arc::new(TcpStream::connect(listener.local_addr().unwrap()).await.unwrap());
-        let (sender, mut frames) = (PeerSender::default(), vec![7; QUEUE_BYTES_MAX]);
+        let sender = PeerSender::default();
+        let mut frames = vec![7; QUEUE_BYTES_MAX];
         sender.connect(Arc::clone(&stream), None);
         sender.send(&frames);
         assert!(!lock(&sender.state).queue.is_empty());

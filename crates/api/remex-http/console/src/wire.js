@@ -37,6 +37,8 @@
 /** @typedef {{next: string | null, end: HistoryPage['end'], notes: string[]}} KubePage */
 /** @typedef {KubePage & {items: LogEntry[]}} KubeLog */
 /** @typedef {KubePage & {from: number, to: number, items: ObjectChange[]}} KubeComparison */
+/** @typedef {ObjectId & {object: string}} NamedObject */
+/** @typedef {{lacks_nodes: boolean, items: (NamedObject & {ready: boolean, detail: string})[]}} Readiness */
 /** @typedef {ObjectId & {action: string, key: WireKey, object: string, reason?: string, diff?: ObjectDifference}} UndoneObject */
 /**
  * @typedef {object} Undone
@@ -45,6 +47,9 @@
  * @property {number} count
  * @property {{action: string, kind: string, count: number}[]} counts
  * @property {UndoneObject[]} objects
+ * @property {NamedObject[]} left_out
+ * @property {NamedObject[]} workloads
+ * @property {NamedObject[]} pods_to_restart
  * @property {string[]} warnings
  * @property {{to: number, keep_deleting: boolean}} [undo]
  */

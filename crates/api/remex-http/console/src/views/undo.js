@@ -1,6 +1,6 @@
-// The undo of an object, a kind or a namespace of Kubernetes, after a preview.
+// The undo in Kubernetes: a preview, the write, and then the state of the workloads.
 
-import { call } from '../api.js';
+import { ApiError, call } from '../api.js';
 import { display, toText } from '../bytes.js';
 import { showObjectLines, TONES } from '../difference.js';
 import { append, fill, h } from '../dom.js';
@@ -10,6 +10,7 @@ import { redraw } from '../route.js';
 import { permitted } from '../session.js';
 import { badge, button, notice, pager, problem, prose, scrolling, sentence } from '../ui.js';
 import { oldObject } from '../unchanged.js';
+import { showReadiness } from './readiness.js';
 import { expandable, moment, MOMENT_EXAMPLES } from './timeline.js';
 
 /** @import {Bytes} from '../bytes.js' */
@@ -17,6 +18,7 @@ import { expandable, moment, MOMENT_EXAMPLES } from './timeline.js';
 /** @import {Undone, UndoneObject} from '../wire.js' */
 
 /** @typedef {{kind?: Bytes, name?: Bytes, namespace?: Bytes, etcd_prefix?: Bytes}} Selection */
+/** @typedef {{to?: number | string | null, entry?: number, skip_conflicts?: boolean}} Target further fields of the request */
 
 const PAGE = 200;
 
@@ -122,7 +124,7 @@ async function listObjects({ objects, count: total, counts, revision }) {
 /**
  * Shows what an undo would change, and applies exactly that.
  * @param {Selection} selection
- * @param {{to: number | string | null} | {entry: number}} target further fields of the request
+ * @param {Target} target
  * @param {string} [state] the name of the target
  * @returns {Promise<void>}
  */
@@ -131,9 +133,15 @@ async function previewUndo(selection, target, state) {
   // The reversal of an entry brings its own selection.
   const fields = /** @type {Record<string, unknown>} */ ({ ...names, ...target });
   const request = { ...fields, all_namespaces: !fields.namespace && !fields.name };
-  const isEntry = 'entry' in target;
-  const plan = /** @type {Undone} */ (await call('POST', '/v1/kube/undo', { json: { ...request, dry_run: true } }));
-  const title = isEntry ? `Undo revision ${target.entry}` : `Undo ${describe(selection)} to ${state ?? `revision ${plan.to}`}`;
+  /** @type {Undone} */
+  let plan;
+  try {
+    plan = await call('POST', '/v1/kube/undo', { json: { ...request, dry_run: true } });
+  } catch (error) {
+    if (!(error instanceof ApiError) || error.code !== 'conflict' || target.skip_conflicts || target.entry) throw error;
+    return offerToSkip(error, () => previewUndo(selection, { ...target, skip_conflicts: true }, state));
+  }
+  const title = target.entry ? `Undo revision ${target.entry}` : `Undo ${describe(selection)} to ${state ?? `revision ${plan.to}`}`;
   const warnings = plan.warnings.length > 0 && notice('warn', plan.warnings.map((it) => h('p', {}, prose(sentence(it)))));
   if (plan.count === 0) return void inform(title, h('p', {}, 'Nothing would change.'), warnings);
   const progress = h('div');
@@ -143,21 +151,43 @@ async function previewUndo(selection, target, state) {
     tone: 'danger',
     async action() {
       fill(progress, h('p', { class: 'muted', role: 'status' }, `Writing ${count(plan.count, 'object')}…`));
-      const json = { ...request, to: isEntry ? undefined : plan.to, if_revision: plan.revision };
-      showResult(selection, await call('POST', '/v1/kube/undo', { json }).finally(() => fill(progress)));
+      // An age would name a later revision by now.
+      const json = { ...request, to: target.entry ? undefined : plan.to, if_revision: plan.revision };
+      showResult(selection, plan, await call('POST', '/v1/kube/undo', { json }).finally(() => fill(progress)));
       redraw();
     },
   });
 }
 
 /**
+ * @param {ApiError} conflict
+ * @param {() => Promise<void>} previewOthers
+ * @returns {void}
+ */
+function offerToSkip(conflict, previewOthers) {
+  // The hint of the node names a field of the request, for which there is a button here.
+  conflict.hint = 'delete the newer object with kubectl, or go on without it';
+  dialog('Nothing was undone', (close) => h('div', { class: 'stack' }, problem(conflict),
+    h('div', { class: 'actions' }, button('Close', close), button('Preview the other objects', () => previewOthers().then(close, showRefusal)))));
+}
+
+/**
  * @param {Selection} selection
+ * @param {Undone} preview
  * @param {Undone} done
  * @returns {void}
  */
-function showResult(selection, { count: total, revision, undo }) {
-  dialog('The undo is complete', (close) => h('div', { class: 'stack' },
-    notice('good', `Changed ${count(total, 'object')}, up to revision ${revision}.`),
+function showResult(selection, preview, done) {
+  const { revision, undo, left_out: leftOut, pods_to_restart: restarts } = done;
+  const written = done.count - (leftOut.length - preview.left_out.length);
+  const names = (/** @type {{object: string}[]} */ objects) => clip(objects.map((it) => it.object).join(', '), 500);
+  const readiness = h('div');
+  const element = dialog('The undo is written', (close) => h('div', { class: 'stack' },
+    notice('good', `Changed ${count(written, 'object')}, up to revision ${revision}.`),
+    leftOut.length > 0 && notice('warn', `Left out: ${names(leftOut)}`),
+    restarts.length > 0 && notice('warn', `The change reaches these Pods only after a restart: ${names(restarts)}`),
+    readiness,
     h('div', { class: 'actions' }, button('Close', close),
       undo && button('Undo this undo', () => previewUndo(selection, undo, 'before the undo').then(close, showRefusal)))));
+  showReadiness(readiness, done.workloads, selection.etcd_prefix, () => element.open).catch((error) => fill(readiness, problem(error)));
 }

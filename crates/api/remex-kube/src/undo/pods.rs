@@ -12,7 +12,7 @@ use remex_ops::{Call, compute};
 
 use super::facts::workload::{self, Pod, rolls_out};
 use super::facts::{Role, Version};
-use super::read::{Source, unless};
+use super::read::Source;
 use super::{Action, Change, warnings};
 use crate::{ObjectId, Registry, Resource};
 
@@ -65,14 +65,17 @@ pub(super) async fn find_affected(
     for (namespace, changes) in by_namespace {
         let written = changes.iter().map(Change::version).filter(|version| is_watched(version));
         affected.workloads.extend(written.map(|version| version.id.clone()));
-        let Some(running) =
-            unless(ErrorCode::Denied, Running::read(call, registry, namespace, at).await)?
-        else {
-            let warning = format!(
-                "you may not read the Pods in {namespace}, so those that need a restart are not named"
-            );
-            affected.warnings.push(warning);
-            continue;
+        let running = match Running::read(call, registry, namespace, at).await {
+            Ok(running) => running,
+            // The Pods only decide about advice, so the undo itself stays possible.
+            Err(error) if matches!(error.code, ErrorCode::Denied | ErrorCode::RequestTooLarge) => {
+                let cause = error.detail;
+                affected.warnings.push(format!(
+                    "the Pods in {namespace} that need a restart cannot be named: {cause}"
+                ));
+                continue;
+            }
+            Err(error) => return Err(error),
         };
         let found = compute(move || running.find_affected(&changes, history_since)).await?;
         affected.workloads.extend(found.workloads);

@@ -79,7 +79,7 @@ impl Warning {
             }
             Self::SkipsFinalizers => "deleted without running the finalizers",
             Self::CancelsDeletion => {
-                "a controller may be deleting further contents right now; if it does, repeat the undo"
+                "is still being emptied, so the undo also brings back what disappears until it has stopped that"
             }
             Self::Volume => {
                 "no store can bring back the contents of a volume; check that the storage still exists"

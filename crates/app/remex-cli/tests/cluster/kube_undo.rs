@@ -125,3 +125,94 @@ fn undo_and_its_dry_run_need_the_permission_to_write() {
         }
     }
 }
+
+/// Runs the command of Remex at the end of a hint or a note.
+fn run_suggestion(node: &Node, output: &CommandOutput, introduction: &str) -> CommandOutput {
+    let line = output.stderr.lines().find(|line| line.contains(introduction));
+    let (_, arguments) = line.and_then(|line| line.split_once("kube undo ")).expect(&output.stderr);
+    let arguments = arguments.split(" --endpoint").next().unwrap();
+    remex(node, &format!("kube undo {arguments} --yes"))
+}
+
+#[test]
+fn revision_is_taken_back_and_printed_commands_work() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    wait_for_settings(node);
+    for (name, password) in [("a", "b2xk"), ("b", "b2xk"), ("a", "bmV3")] {
+        put_secret(node, name, name, password);
+    }
+    let password =
+        |name: &str| expect_success(remex(node, &format!("get /registry/secrets/shop/{name}")));
+    let manifests = expect_success(remex(node, "kube undo 4 --manifests"));
+    assert!(manifests.contains("password: b2xk") && !manifests.contains("uid"), "{manifests}");
+    assert!(password("a").contains("bmV3"));
+
+    let done = remex(node, "kube undo 4 --yes");
+    assert!(password("a").contains("b2xk"), "{done:?}");
+    expect_success(run_suggestion(node, &done, "to undo this"));
+    assert!(password("a").contains("bmV3"));
+
+    put_secret(node, "b", "other", "bmV3");
+    let refused = remex(node, "kube undo -n shop --to 3 --yes");
+    assert_eq!(refused.code, Some(4), "{refused:?}");
+    let others = expect_success(run_suggestion(node, &refused, "to undo all other objects"));
+    assert!(others.contains("returned 1 object to revision 3, without secret/b"), "{others}");
+    assert!(password("a").contains("b2xk"));
+
+    for (options, code) in
+        [("99", 3), ("1", 3), ("4 --to 3", 2), ("-n shop", 2), ("-l a:b --to 3", 2)]
+    {
+        assert_eq!(
+            remex(node, &format!("kube undo {options} --yes")).code,
+            Some(code),
+            "{options}"
+        );
+    }
+}
+
+#[test]
+fn undo_fails_if_a_workload_does_not_become_ready() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    wait_for_settings(node);
+    let put = |path: &str, kind: &str, spec, status| {
+        let metadata = json!({"uid": path, "labels": {"app": "web"}});
+        let object = json!({"apiVersion": "v1", "kind": kind, "metadata": metadata, "spec": spec, "status": status});
+        etcd_put(node, format!("/registry/{path}").as_bytes(), object.to_string().as_bytes());
+    };
+    let undo = |options: &str| {
+        expect_success(remex(node, "del /registry/replicasets/shop/web"));
+        remex(node, &format!("kube undo rs/web -n shop --to 2 --yes{options}"))
+    };
+    put(
+        "replicasets/shop/web",
+        "ReplicaSet",
+        json!({"selector": {"app": "web"}}),
+        json!({"readyReplicas": 1}),
+    );
+    let without_nodes = undo("");
+    assert!(
+        without_nodes.code == Some(0) && without_nodes.stderr.contains("no Node"),
+        "{without_nodes:?}"
+    );
+
+    put("minions/one", "Node", json!({}), json!({}));
+    let waiting =
+        json!({"containerStatuses": [{"state": {"waiting": {"reason": "ImagePullBackOff"}}}]});
+    put("pods/shop/a", "Pod", json!({}), waiting);
+    let late = undo(" --wait 1ms");
+    assert_eq!(late.code, Some(8), "{late:?}");
+    assert!(
+        late.stdout.ends_with("not ready  replicaset/web: 0 of 1 Pods; pod/a: ImagePullBackOff\n"),
+        "{late:?}"
+    );
+
+    put(
+        "pods/shop/a",
+        "Pod",
+        json!({}),
+        json!({"conditions": [{"type": "Ready", "status": "True"}]}),
+    );
+    assert!(expect_success(undo("")).ends_with("\nready      replicaset/web: 1 of 1 Pods\n"));
+}

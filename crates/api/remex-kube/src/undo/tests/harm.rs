@@ -313,3 +313,19 @@ async fn conflict_leaves_out_only_its_object_and_what_is_added_for_it() {
         ("restore deployment/web", "service/web")
     );
 }
+
+#[tokio::test]
+async fn object_that_a_terminating_namespace_loses_after_the_preview_returns_too() {
+    let store = Store::new().await;
+    let [earlier, later] = ["configmaps/shop/earlier", "configmaps/shop/later"];
+    store.put(earlier, object("earlier", json!({}))).await;
+    store.put(later, object("later", json!({}))).await;
+    let to = store.put(WEB, object("web", json!({}))).await;
+    store.put(SHOP, deleting("shop")).await;
+    store.delete(&[WEB, earlier]).await;
+    let plan = store.plan("deploy/web", to).await.unwrap();
+    store.delete(&[later, SHOP]).await;
+    store.apply(&plan).await.unwrap();
+    assert_eq!(store.get(later).await, object("later", json!({})));
+    assert_eq!(store.bytes(earlier).await, None);
+}

@@ -1,8 +1,10 @@
 //! [`Writer`]: applies a plan while the controllers keep working.
 //!
 //! Before each write, the writer reads the object again, and `progress` decides whether the change is still needed and still
-//! safe. `order` sorts the changes, `value` has the bytes, and `store` writes them. `wake` helps the controllers afterward.
+//! safe. `order` sorts the changes, `value` has the bytes, and `store` writes them. If the undo has canceled the deletion
+//! of a namespace, `latecomers` and `wake` repair what this deletion has done meanwhile.
 
+mod latecomers;
 pub(super) mod order;
 mod progress;
 mod store;
@@ -118,29 +120,37 @@ impl<'a> Writer<'a> {
 
     async fn write_all(&mut self) -> Result<(), Error> {
         let plan = self.plan;
-        let (stopping, others): (Vec<_>, Vec<_>) =
-            plan.changes.iter().cloned().partition(|change| change.is_stopping);
-        self.write_waves(others).await?;
+        let mut changes = plan.changes.clone();
+        self.write_waves(&changes).await?;
 
-        let orphans = Vec::from_iter(plan.changes.iter().filter(|change| change.precedes_owners()));
         let is_revived =
-            |change: &&Change| change.role() == Role::Namespace && change.cancels_deletion();
-        let revived = Vec::from_iter(plan.changes.iter().filter(is_revived));
-        // The garbage collector must have seen the owners, and the API server the namespaces.
-        if !orphans.is_empty() || !revived.is_empty() {
+            |change: &&Change| change.role().is_container() && change.cancels_deletion();
+        for container in plan.changes.iter().filter(is_revived) {
+            // Until the API server has seen the container, it refuses new objects in it.
+            tokio::time::sleep(order::PAUSE).await;
+            let latecomers = Box::pin(latecomers::find(&self.store.call, plan, container)).await?;
+            self.write_waves(&latecomers).await?;
+            changes.extend(latecomers);
+            if container.role() == Role::Namespace {
+                wake::wake(&mut self.store, &plan.selection.registry, &container.id.name).await?;
+            }
+        }
+        self.write_stopping_pods(&changes).await?;
+
+        changes.retain(Change::precedes_owners);
+        // The garbage collector must have seen the owners before it sees a reference to them.
+        if !changes.is_empty() {
             tokio::time::sleep(order::PAUSE).await;
         }
-        for namespace in revived {
-            wake::wake(&mut self.store, &plan.selection.registry, &namespace.id.name).await?;
-        }
-        self.write_stopping_pods(&stopping).await?;
-        for change in orphans {
+        for change in &changes {
             self.give_back_owners(change).await?;
         }
         self.store.remove_mark().await
     }
 
-    async fn write_waves(&mut self, changes: Vec<Change>) -> Result<(), Error> {
+    /// Writes all changes except those of stopping Pods.
+    async fn write_waves(&mut self, changes: &[Change]) -> Result<(), Error> {
+        let changes = Vec::from_iter(changes.iter().filter(|change| !change.is_stopping).cloned());
         let mut pause = Duration::ZERO;
         for wave in compute(move || order::waves(&changes)).await? {
             tokio::time::sleep(pause).await;
@@ -191,11 +201,11 @@ impl<'a> Writer<'a> {
         self.store.replace(replacements).await
     }
 
-    /// Restores each Pod as soon as its kubelet has removed it.
-    async fn write_stopping_pods(&mut self, pods: &[Change]) -> Result<(), Error> {
+    /// Restores each stopping Pod as soon as its kubelet has removed it.
+    async fn write_stopping_pods(&mut self, changes: &[Change]) -> Result<(), Error> {
         let deadline = Instant::now() + STOP_TIME_MAX;
         let mut gone = Vec::new();
-        for change in pods {
+        for change in changes.iter().filter(|change| change.is_stopping) {
             loop {
                 let newest =
                     read_again(&self.store.read_newest(&change.key).await?, change).await?;

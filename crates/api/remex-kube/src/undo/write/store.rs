@@ -19,7 +19,7 @@ const COMMAND_ITEMS_MAX: usize = 9;
 
 #[derive(Debug)]
 pub(super) struct Store<'a> {
-    call: Call,
+    pub(super) call: Call,
     registry: &'a Registry,
     /// See [`Registry::undo_mark`]. `None` if the caller or the limits do not allow this additional write.
     mark: Option<Key>,
@@ -95,9 +95,7 @@ impl<'a> Store<'a> {
     /// Deletes the mark. The log needs only its history.
     pub(super) async fn remove_mark(&mut self) -> Result<(), Error> {
         let Some(key) = self.mark.take() else { return Ok(()) };
-        if self.writes > 0 {
-            self.call.write_all(vec![Write::Delete { key }]).await?;
-        }
+        self.call.write_all(vec![Write::Delete { key }]).await?;
         Ok(())
     }
 }

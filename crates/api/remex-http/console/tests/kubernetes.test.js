@@ -127,6 +127,12 @@ test('an undo refuses a change since its preview, and a name that was taken', as
   await click(page, `Undo namespace busy to before revision ${scaled}`);
   await sees(dialog.getByRole('alert'), 'secret/database');
   assert.equal(await readReplicas('busy'), 9);
+
+  await click(dialog, 'Preview the other objects');
+  await click(dialog.last(), 'Undo 1 object');
+  await sees(dialog.last(), /Left out: secret\/database.*not ready.*deployment\/web/);
+  await assertAccessible(page);
+  assert.equal(await readReplicas('busy'), 2);
 });
 
 test('every page masks a Secret until the user asks', async (t) => {

@@ -101,7 +101,9 @@ impl Selection {
 
     /// Returns whether the user has excluded an object.
     pub fn excepts(&self, id: &ObjectId) -> bool {
-        self.excepted.iter().any(|part| part.contains(id))
+        // With `--except secrets`, a user means the passwords. Without its records, Helm would show another version.
+        let is_record = self.release.is_some() && Release::of_record(id).is_some();
+        self.excepted.iter().any(|part| part.contains(id) && (part.name.is_some() || !is_record))
     }
 
     /// Returns whether [`Selection::matches`] can be false.

@@ -1,9 +1,17 @@
 //! Finds what `remex kube undo REVISION` takes back: the objects of one revision, and the moment before it.
 //!
-//! The consequences need no search of their own. The planner restores what was deleted together with an object, and the
-//! controllers take back a rollout.
+//! The consequences need no search here. The planner restores what was deleted because of an object, and the controllers take
+//! back a rollout. But one command of a user can have several entries, and taking back only one of them would do harm:
+//!
+//! - An operation of Helm is taken back as a whole, because Helm's records must agree with the objects.
+//! - `kubectl delete -f` may have deleted a claim just before its StatefulSet. The planner gets these earlier deletions, and
+//!   restores those that the object needs.
 
-use remex_model::{Consistency, Error, ErrorCode, HistoryPosition, ReadHistory, Revision};
+use std::collections::BTreeMap;
+
+use remex_model::{
+    Consistency, Error, ErrorCode, HistoryPosition, KeyRange, PastChange, ReadHistory, Revision,
+};
 use remex_ops::Call;
 
 use super::facts::Version;
@@ -14,13 +22,17 @@ use crate::{ObjectId, Part, Registry, Release, Selector};
 
 /// The API server writes one object in a revision. Only commands of Remex, such as `revert`, write more.
 const OBJECTS_MAX: usize = 1000;
+/// Deletions at most this long before an entry count as part of the same command.
+const SAME_COMMAND_MS: u64 = 10_000;
+/// The record of an operation changes only a few times afterward.
+const RECORD_VERSIONS_MAX: usize = 16;
 
 /// Returns the goal of the undo, and the newest revision.
 pub(super) async fn find_goal(
     call: &Call,
     selector: &Selector,
     revision: Revision,
-    mut options: Options,
+    options: Options,
 ) -> Result<(Goal, Revision), Error> {
     let registry = &selector.registry;
     let exceptions = Selector {
@@ -28,7 +40,7 @@ pub(super) async fn find_goal(
         except: selector.except.clone(),
         ..Selector::default()
     };
-    let mut selection = exceptions.resolve(call, Consistency::Linearizable).await?;
+    let selection = exceptions.resolve(call, Consistency::Linearizable).await?;
     let newest = newest_revision(call, history_range(&selection)).await?;
     if revision > newest {
         return Err(no_entry(format!(
@@ -36,91 +48,179 @@ pub(super) async fn find_goal(
         )));
     }
     let call = &call.clone().with_follow_up(true);
-    let before = Revision(revision.get().saturating_sub(1));
-    let reader = Reader::new(Source::Store(call), registry, before);
-    let objects = find_objects(call, registry, revision).await?;
+    let mut reader = Reader::new(Source::Store(call), registry, newest);
+    let mut goal = Goal::new(selection, before(revision), options);
+
+    let changes = read_changes(call, registry, revision, revision, 0).await?;
+    let objects = Vec::from_iter(changes.iter().filter_map(|change| registry.parse(&change.key)));
     let Some(first) = objects.first() else {
         // Without this read, a revision from before the history would look like one without objects.
-        reader.read(&ObjectId::namespace("default"), before.max(Revision(1))).await?;
+        reader.read(&ObjectId::namespace("default"), goal.to.max(Revision(1))).await?;
         return Err(no_entry(format!(
             "revision {revision} has changed no object under {}",
             registry.prefix()
         )));
     };
-    let old = reader.read(first, before).await?;
+    if objects.len() >= OBJECTS_MAX {
+        let detail = format!("revision {revision} has changed {OBJECTS_MAX} objects or more");
+        return Err(Error::new(ErrorCode::RequestTooLarge, detail)
+            .hint("select a namespace, and undo it to the revision before"));
+    }
+    let old = reader.read(first, goal.to).await?;
     let new = reader.read(first, revision).await?;
 
-    // `helm uninstall` is one mistake with an entry for each object.
-    if let Some(release) = old.as_ref().and_then(|version| version.release.clone())
-        && let Some(to) = before_uninstall(reader, &release, revision).await?
+    if let Some(release) = old.iter().chain(&new).find_map(|version| version.release.clone())
+        && let Some(operation) = Box::pin(find_operation(&mut reader, &release, revision)).await?
     {
-        selection.release = Some(release);
-        return Ok((Goal { selection, to, entry: None, options }, newest));
+        goal.selection.release = Some(release);
+        goal.to = before(operation.start);
+        goal.entry = operation.end;
+        return Ok((goal, newest));
     }
     // Only an undo removes a `deletionTimestamp`. To take that back, the object must get it again.
     if let (Some(old), Some(new)) = (&old, &new) {
-        options.keeps_deleting |= old.is_deleting && !new.is_deleting;
+        goal.options.keeps_deleting |= old.is_deleting && !new.is_deleting;
     }
-    selection.parts = objects.iter().map(Part::of_object).collect();
-    check_selection(&selection)?;
-    Ok((Goal { selection, to: before, entry: Some(revision), options }, newest))
+    if new.is_none_or(|version| version.is_deleting)
+        && let Some(time_ms) = changes.first().and_then(|change| change.time_ms)
+    {
+        goal.deleted_before =
+            find_deletions(call, registry, goal.to, time_ms.saturating_sub(SAME_COMMAND_MS))
+                .await?;
+    }
+    goal.selection.parts = objects.iter().map(Part::of_object).collect();
+    check_selection(&goal.selection)?;
+    goal.entry = Some(revision);
+    Ok((goal, newest))
 }
 
-/// Returns the objects that a revision has changed, as far as the caller may read them.
-async fn find_objects(
+fn before(revision: Revision) -> Revision {
+    Revision(revision.get().saturating_sub(1))
+}
+
+/// Returns the objects that were deleted since a time and up to a revision, each with a revision at which it still existed.
+async fn find_deletions(
     call: &Call,
     registry: &Registry,
-    revision: Revision,
-) -> Result<Vec<ObjectId>, Error> {
-    let mut objects = Vec::new();
-    for readable in Source::Store(call).readable(registry.range()).await? {
-        // The parts have histories of different lengths, so each needs a read of its own.
-        for (_content, range) in registry.split(&readable) {
-            let mut read = ReadHistory::default();
-            read.range = range;
-            read.from = Some(revision);
-            read.start = Some(HistoryPosition { revision, after: None });
-            read.limit = OBJECTS_MAX;
-            read.keys_only = true;
-            while read.start.is_some() {
-                let page = call.history(read.clone(), Consistency::Stale).await?;
-                objects
-                    .extend(page.changes.iter().filter_map(|change| registry.parse(&change.key)));
-                if objects.len() > OBJECTS_MAX {
-                    let detail =
-                        format!("revision {revision} has changed more than {OBJECTS_MAX} objects");
-                    return Err(Error::new(ErrorCode::RequestTooLarge, detail)
-                        .hint("select a namespace, and undo it to the revision before"));
-                }
-                read.start = page.next;
-            }
+    last: Revision,
+    since_ms: u64,
+) -> Result<BTreeMap<ObjectId, Revision>, Error> {
+    let mut deletions = BTreeMap::new();
+    for change in read_changes(call, registry, Revision(1), last, since_ms).await? {
+        if change.record.is_none()
+            && let Some(id) = registry.parse(&change.key)
+        {
+            // The newest deletion comes first, and counts.
+            deletions.entry(id).or_insert(before(change.revision));
         }
     }
-    Ok(objects)
+    Ok(deletions)
 }
 
-/// If Helm was uninstalling a release at a revision, returns the revision before it began.
+/// Returns the changes between two revisions that are not older than a time, as far as the caller may read them. It stops
+/// after [`OBJECTS_MAX`] changes in each part of the registry.
+async fn read_changes(
+    call: &Call,
+    registry: &Registry,
+    first: Revision,
+    last: Revision,
+    since_ms: u64,
+) -> Result<Vec<PastChange>, Error> {
+    let readable = Source::Store(call).readable(registry.range()).await?;
+    // The parts have histories of different lengths, so each needs a read of its own.
+    let parts: Vec<KeyRange> =
+        readable.iter().flat_map(|range| registry.split(range)).map(|(_, part)| part).collect();
+    let mut changes = Vec::new();
+    for range in parts {
+        let mut read = ReadHistory::default();
+        read.range = range;
+        read.from = Some(first);
+        read.start = Some(HistoryPosition { revision: last, after: None });
+        read.limit = OBJECTS_MAX;
+        read.keys_only = true;
+        let end = changes.len() + OBJECTS_MAX;
+        while read.start.is_some() && changes.len() < end {
+            let page = call.history(read.clone(), Consistency::Stale).await?;
+            let is_recent = |change: &PastChange| change.time_ms.unwrap_or(0) >= since_ms;
+            read.start = if page.changes.iter().all(is_recent) { page.next } else { None };
+            changes.extend(page.changes.into_iter().filter(is_recent));
+        }
+    }
+    Ok(changes)
+}
+
+/// The revisions of one command of Helm.
+struct Operation {
+    start: Revision,
+    /// `None` for `helm uninstall`, after which the release has no later changes to keep.
+    end: Option<Revision>,
+}
+
+/// Returns the operation to which a revision belongs.
 ///
-/// Helm first gives the newest record the label `status: uninstalling`, then deletes the objects, and at last the records.
-async fn before_uninstall(
-    mut reader: Reader<'_>,
+/// Helm first gives a record the label `status: uninstalling`, or creates one with a status such as `pending-upgrade`. It then
+/// writes the objects, and at last changes or deletes this record.
+async fn find_operation(
+    reader: &mut Reader<'_>,
     release: &Release,
     revision: Revision,
-) -> Result<Option<Revision>, Error> {
-    let is_uninstalling = |record: &Version| record.labels["status"] == "uninstalling";
-    // The revision can be the one that sets this label, or the one that deletes the record.
-    for at in [revision, reader.at] {
-        // A caller who may not read Secrets gets the undo of the one object, with a warning about the rest.
+) -> Result<Option<Operation>, Error> {
+    // The revision can be the first or the last one of the operation.
+    for at in [revision, before(revision)] {
+        // A caller who may not read Secrets gets the undo of the one object.
         let records = unless(ErrorCode::Denied, reader.records_of(release, at).await)?;
         for id in records.unwrap_or_default() {
-            if let Some(version) = reader.read(&id, at).await?
-                && is_uninstalling(&version)
+            let Some(version) = reader.read(&id, at).await? else { continue };
+            let status = version.labels["status"].as_str().unwrap_or_default();
+            let start = version.record.mod_revision;
+            if status == "uninstalling" {
+                return Ok(Some(Operation { start, end: None }));
+            }
+            if status.starts_with("pending-")
+                && let Some(end) = find_next_change(reader, &version).await?
             {
-                return Ok(Some(Revision(version.record.mod_revision.get().saturating_sub(1))));
+                refuse_later_operation(reader, release, end).await?;
+                return Ok(Some(Operation { start, end: Some(end) }));
             }
         }
     }
     Ok(None)
+}
+
+/// Returns the revision that has replaced a version. `None` if Helm is still at work, or was killed.
+async fn find_next_change(
+    reader: &Reader<'_>,
+    version: &Version,
+) -> Result<Option<Revision>, Error> {
+    let key = reader.registry.key(&version.id);
+    let mut next = None;
+    let mut at = reader.at;
+    for _ in 0..RECORD_VERSIONS_MAX {
+        match reader.source.last_change(&key, at).await? {
+            Some(change) if change.revision > version.record.mod_revision => {
+                next = Some(change.revision);
+                at = before(change.revision);
+            }
+            _ => break,
+        }
+    }
+    Ok(next)
+}
+
+/// Helm numbers its versions, so it cannot lose one in the middle.
+async fn refuse_later_operation(
+    reader: &mut Reader<'_>,
+    release: &Release,
+    end: Revision,
+) -> Result<(), Error> {
+    let earlier = reader.records_of(release, end).await?;
+    let current = reader.records_of(release, reader.at).await?;
+    let Some(later) = current.iter().find(|id| !earlier.contains(id)) else { return Ok(()) };
+    let detail = format!(
+        "cannot undo: Helm has changed the release {} again, as {later} shows",
+        release.name
+    );
+    Err(Error::new(ErrorCode::Conflict, detail).hint("select the release, and undo it to a moment"))
 }
 
 fn no_entry(detail: String) -> Error {

@@ -4,6 +4,7 @@
 //! refers to an old UID, and the objects that controllers make from others have no manifest.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use remex_model::{Error, ErrorCode};
 use remex_ops::{Call, compute};
@@ -19,6 +20,8 @@ use crate::to_yaml;
 
 /// Maximum size of the YAML.
 const YAML_BYTES_MAX: usize = 64 << 20;
+/// `kubectl apply` copies an object into an annotation, and the API server allows no more.
+const ANNOTATIONS_BYTES_MAX: usize = 256 << 10;
 /// Maximum number of sentences about deletions.
 const DELETIONS_MAX: usize = 100;
 
@@ -84,7 +87,8 @@ impl Plan {
 
 fn write_manifests(mut changes: Vec<Change>, shows_secrets: bool) -> Result<Manifests, Error> {
     changes.retain(is_made_by_a_user);
-    changes.sort_by_key(|change| rank(change.role()));
+    // `kubectl` and a controller would both try to create such an object, so it comes last, when it already exists.
+    changes.sort_by_key(|change| (is_created_by_controller(change), rank(change.role())));
     let new_claims =
         changes.iter().filter(|change| change.role() == Role::Claim && change.current.is_none());
     let rebound = BTreeSet::from_iter(new_claims.flat_map(|claim| claim.version().attachments()));
@@ -107,18 +111,15 @@ fn write_manifests(mut changes: Vec<Change>, shows_secrets: bool) -> Result<Mani
             claim.insert("uid".to_owned(), Value::Null);
             claim.insert("resourceVersion".to_owned(), Value::Null);
         }
-        if change.cancels_deletion() {
-            warnings.add(Warning::StillDeleting, &change.id);
-        } else if let Some(current) = &change.current {
-            let keeps_items = remove_newer_fields(&mut manifest, &to_manifest(current, change));
-            if keeps_items || current.is_immutable {
-                warnings.add(Warning::NeedsReplace, &change.id);
-            }
-        } else if change.role() == Role::Definition {
-            warnings.add(Warning::NeedsSecondApply, &change.id);
+        for warning in adapt_to_current(&mut manifest, change) {
+            warnings.add(warning, &change.id);
+        }
+        let yaml = to_yaml(&manifest);
+        if yaml.len() > ANNOTATIONS_BYTES_MAX {
+            warnings.add(Warning::NeedsServerSide, &change.id);
         }
         manifests.yaml.push_str("---\n");
-        manifests.yaml.push_str(&to_yaml(&manifest));
+        manifests.yaml.push_str(&yaml);
         manifests.count += 1;
         if manifests.yaml.len() > YAML_BYTES_MAX {
             let detail = format!("the manifests have more than {} MiB", YAML_BYTES_MAX >> 20);
@@ -135,6 +136,35 @@ fn write_manifests(mut changes: Vec<Change>, shows_secrets: bool) -> Result<Mani
     Ok(manifests)
 }
 
+/// Makes a manifest fit the object that `kubectl` will find, and returns what it cannot do.
+fn adapt_to_current(manifest: &mut Value, change: &Change) -> Vec<Warning> {
+    let current = match &change.current {
+        None if change.role() == Role::Definition => return vec![Warning::NeedsSecondApply],
+        None => return Vec::new(),
+        Some(_) if change.cancels_deletion() => return vec![Warning::StillDeleting],
+        Some(current) => current,
+    };
+    let is_replaced = !current.is_same_object(change.version());
+    let mut now = to_manifest(current, change);
+    // A Service that was created again keeps its new address, which is immutable.
+    if is_replaced && change.role() == Role::Service {
+        remove(manifest, "/spec", &["clusterIP", "clusterIPs"]);
+        remove(&mut now, "/spec", &["clusterIP", "clusterIPs"]);
+    }
+    let has_other_selector =
+        change.role().is_workload() && now["spec"]["selector"] != manifest["spec"]["selector"];
+    let has_other_role = now["roleRef"] != manifest["roleRef"];
+    if current.is_immutable
+        || has_other_selector
+        || has_other_role
+        || (is_replaced && change.role() == Role::Pod)
+    {
+        return vec![Warning::NeedsRecreation];
+    }
+    let keeps_items = remove_newer_fields(manifest, &now);
+    if keeps_items { vec![Warning::NeedsReplace] } else { Vec::new() }
+}
+
 /// Returns false for the objects that Kubernetes or an operator makes from others.
 fn is_made_by_a_user(change: &Change) -> bool {
     let version = change.version();
@@ -142,10 +172,27 @@ fn is_made_by_a_user(change: &Change) -> bool {
         version.controller().is_some() && !change.owners.is_empty() && !change.precedes_owners();
     match change.role() {
         Role::IpAddress => false,
+        Role::ServiceAccount if is_created_by_controller(change) => has_settings(&version.json()),
         // Only a Service without a selector holds its Endpoints.
         Role::Endpoints if change.action() == Action::Restore => change.holder.is_some(),
         _ => !version.is_derived() && !follows_owner && !automatic::is_maintained(&change.id),
     }
+}
+
+fn is_created_by_controller(change: &Change) -> bool {
+    change.role() == Role::ServiceAccount
+        && change.current.is_none()
+        && change.version().is_automatic
+}
+
+fn has_settings(account: &Value) -> bool {
+    let settings = [
+        "/imagePullSecrets",
+        "/automountServiceAccountToken",
+        "/metadata/labels",
+        "/metadata/annotations",
+    ];
+    settings.iter().any(|pointer| account.pointer(pointer).is_some())
 }
 
 /// `kubectl` applies the documents in their order. Data comes before the workloads, which would otherwise create their own.
@@ -156,7 +203,8 @@ fn rank(role: Role) -> u8 {
         Role::Volume => 2,
         Role::Claim | Role::ConfigMap | Role::Secret | Role::Service => 3,
         Role::Extension => 6,
-        Role::Pod | Role::CronJob => 5,
+        // A user may bind only a role that exists.
+        Role::Pod | Role::CronJob | Role::Binding => 5,
         _ if role.is_workload() => 5,
         _ => 4,
     }
@@ -185,7 +233,8 @@ fn to_manifest(version: &Version, change: &Change) -> Value {
     if !change.owners.is_empty() {
         remove(&mut json, "/metadata", &["ownerReferences"]);
     }
-    let is_created = change.current.as_ref().is_none_or(|current| current.is_deleting);
+    let is_kept = |current: &Arc<Version>| !current.is_deleting && current.is_same_object(version);
+    let is_created = !change.current.as_ref().is_some_and(is_kept);
     match version.role() {
         Role::Job if is_created && json["spec"]["manualSelector"] != true => {
             remove(&mut json, "/spec", &["selector"]);

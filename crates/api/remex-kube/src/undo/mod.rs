@@ -175,13 +175,8 @@ impl Undo {
         let current = Reader::new(Source::Store(call), registry, revision);
         let mut earlier = Reader::new(source, registry, goal.to);
         earlier.skips_deletions = !goal.options.keeps_deleting;
-        let planned = Box::pin(Planner::new(&goal, current, earlier).run()).await;
-        let is_unknown = planned.as_ref().is_err_and(|error| error.code == ErrorCode::KeyNotFound);
-        // The namespace of a backup can be older than the history.
-        if is_unknown && matches!(source, Source::Store(_)) {
-            Box::pin(goal.selection.check_namespace(call)).await?;
-        }
-        let mut planned = planned?;
+        earlier.deleted_before.clone_from(&goal.deleted_before);
+        let mut planned = Box::pin(Planner::new(&goal, current, earlier).run()).await?;
 
         let changes = &mut planned.changes;
         // A person reads the top of the list, so it has what can be lost, and then what explains the rest.
@@ -191,7 +186,10 @@ impl Undo {
         let affected =
             Box::pin(pods::find_affected(call, registry, changes, history_since, revision)).await?;
         let collector_delay = write::collector_delay(call, changes, revision).await?;
-        planned.warnings.add_consequences(changes);
+        // A derived object has no manifest.
+        let is_written =
+            |change: &&Change| !goal.options.is_for_kubectl || !change.version().is_derived();
+        planned.warnings.add_consequences(changes.iter().filter(is_written));
         let mut warnings = planned.warnings.describe();
         warnings.extend(affected.warnings);
         if !goal.options.is_for_kubectl && !changes.is_empty() {
@@ -235,7 +233,7 @@ impl Undo {
             Target::Backup { to, .. } => *to,
             _ => history::resolve(&follow_up, &range, moment, Consistency::Stale).await?,
         };
-        Ok((Goal { selection, to, entry: None, options }, newest))
+        Ok((Goal::new(selection, to, options), newest))
     }
 }
 

@@ -19,7 +19,8 @@ use crate::{ObjectId, Registry, Resource};
 /// A warning names at most this number of Pods.
 const NAMED_MAX: usize = 50;
 
-/// The fields that the API server never lets change. Kubelets and controllers therefore do not look at them a second time.
+/// The fields that the API server never lets change, so kubelets and controllers do not look at them a second time. They can
+/// differ if an object was written directly to the store, or comes from a backup.
 const IMMUTABLE_FIELDS: [(Role, &str); 12] = [
     (Role::Deployment, "/spec/selector"),
     (Role::DaemonSet, "/spec/selector"),
@@ -34,6 +35,36 @@ const IMMUTABLE_FIELDS: [(Role, &str); 12] = [
     (Role::Claim, "/spec/accessModes"),
     (Role::Claim, "/spec/storageClassName"),
 ];
+
+/// Why a change does not reach a Pod.
+#[derive(PartialEq, Eq)]
+enum Cause {
+    ReadOnce,
+    ImmutableObject,
+    /// With the path of the field.
+    ImmutableField(String),
+    NoRollout,
+    /// A StatefulSet waits for its broken Pod forever, even if the template that has broken it is gone.
+    BrokenPod,
+}
+
+impl Cause {
+    /// Returns the part of a sentence that follows the changed object.
+    fn text(&self) -> String {
+        match self {
+            Self::ReadOnce => "is read only when a container starts".to_owned(),
+            Self::ImmutableObject => {
+                "is immutable, so a kubelet keeps its value until all its Pods that use it are gone"
+                    .to_owned()
+            }
+            Self::ImmutableField(field) => {
+                format!("has the immutable field {field}, whose change does not reach running Pods")
+            }
+            Self::NoRollout => "does not replace its Pods when its template changes".to_owned(),
+            Self::BrokenPod => "does not replace a Pod that is not ready".to_owned(),
+        }
+    }
+}
 
 #[derive(Default)]
 pub(super) struct Affected {
@@ -146,12 +177,12 @@ impl Running {
             let Some((cause, mut pods)) = self.find_unreached(change, history_since) else {
                 continue;
             };
-            // A rollout replaces these Pods anyway.
-            if !change.role().is_workload() {
+            // A rollout replaces these Pods anyway. But its Pods overlap in time, so an immutable object stays cached.
+            if !change.role().is_workload() && cause != Cause::ImmutableObject {
                 pods.retain(|pod| !templates.iter().any(|template| template.replaces(pod)));
             }
             if !pods.is_empty() {
-                affected.warnings.push(describe_restart(&change.id, &cause, &pods));
+                affected.warnings.push(self.describe_restart(&change.id, &cause, &pods));
                 affected.pods_to_restart.extend(pods.iter().map(|pod| pod.version.id.clone()));
             }
         }
@@ -163,55 +194,104 @@ impl Running {
         &self,
         change: &Change,
         history_since: Option<Revision>,
-    ) -> Option<(String, Vec<&Pod>)> {
-        let earlier = change.version();
+    ) -> Option<(Cause, Vec<&Pod>)> {
         if matches!(change.role(), Role::ConfigMap | Role::Secret) {
-            let is_immutable = earlier.is_immutable
-                || change.current.as_ref().is_some_and(|current| current.is_immutable);
-            let mut pods = self.users_of(&change.id, !is_immutable);
-            // A Pod that was not written since the good moment has not started a container since, so it has the good value.
-            pods.retain(|pod| {
-                pod.has_started
-                    && history_since.is_none_or(|to| pod.version.record.mod_revision > to)
-            });
-            let cause = if is_immutable {
-                "is immutable, so kubelets do not read it again"
-            } else {
-                "is read only when a container starts"
-            };
-            return Some((cause.to_owned(), pods));
+            return self.find_readers(change, history_since);
         }
-        let own_pods = || match change.role() {
+        let mut pods = match change.role() {
             Role::Pod => Vec::from_iter(self.pods.iter().filter(|pod| pod.version.id == change.id)),
             Role::Claim => self.users_of(&change.id, false),
-            _ => Vec::from_iter(
-                self.pods
-                    .iter()
-                    .filter(|pod| change.current.as_ref().is_some_and(|it| pod.belongs_to(it))),
-            ),
+            role if role.is_workload() => {
+                let workload = change.current.as_ref()?;
+                Vec::from_iter(self.pods.iter().filter(|pod| pod.belongs_to(workload)))
+            }
+            _ => return None,
         };
         if let Some(field) = find_immutable_field(change) {
-            return Some((
-                format!(
-                    "has the immutable field {field}, whose change does not reach running Pods"
-                ),
-                own_pods(),
-            ));
+            return Some((Cause::ImmutableField(field), pods));
         }
-        let template = TemplateChange::of(change)?;
-        if !template.rolls_out {
-            return Some((
-                "does not replace its Pods when its template changes".to_owned(),
-                own_pods(),
-            ));
+        if !TemplateChange::of(change)?.rolls_out {
+            return Some((Cause::NoRollout, pods));
         }
         if change.role() != Role::StatefulSet {
             return None;
         }
-        // Its controller waits for such a Pod forever, even if the template that has broken it is gone.
-        let mut pods = own_pods();
         pods.retain(|pod| pod.problem.is_some());
-        Some(("does not replace a Pod that is not ready".to_owned(), pods))
+        Some((Cause::BrokenPod, pods))
+    }
+
+    /// Returns the Pods that may have read the bad value of a ConfigMap or a Secret, and will not read it again.
+    fn find_readers(
+        &self,
+        change: &Change,
+        history_since: Option<Revision>,
+    ) -> Option<(Cause, Vec<&Pod>)> {
+        // A kubelet that has cached an immutable object gives it to every Pod, even to one that starts later.
+        if change.current.as_ref().is_some_and(|current| current.is_immutable) {
+            return Some((Cause::ImmutableObject, self.users_of(&change.id, false)));
+        }
+        let is_immutable = change.version().is_immutable;
+        let mut pods = self.users_of(&change.id, !is_immutable);
+        // A Pod that was not written since the good moment has not started a container since, so it has the good value.
+        pods.retain(|pod| {
+            pod.has_started && history_since.is_none_or(|to| pod.version.record.mod_revision > to)
+        });
+        Some((if is_immutable { Cause::ImmutableObject } else { Cause::ReadOnce }, pods))
+    }
+
+    fn describe_restart(&self, id: &ObjectId, cause: &Cause, pods: &[&Pod]) -> String {
+        let names = Vec::from_iter(pods.iter().map(|pod| pod.version.id.to_string()));
+        let mut sentence = format!(
+            "{id} {}; after the undo, restart {}",
+            cause.text(),
+            warnings::list(&names, NAMED_MAX)
+        );
+        let namespace = id.namespace.as_deref().unwrap_or_default();
+        let command = match cause {
+            Cause::ImmutableObject => self.command_to_stop_and_start(namespace, pods),
+            _ => command_to_delete(namespace, pods),
+        };
+        if let Some(command) = command
+            && is_safe_in_a_shell(namespace)
+        {
+            sentence.push_str(&format!(", for example with: {command}"));
+        }
+        sentence
+    }
+
+    /// Returns a command that ends all these Pods before their successors start. `None` unless each of them can be scaled.
+    fn command_to_stop_and_start(&self, namespace: &str, pods: &[&Pod]) -> Option<String> {
+        if pods.len() > NAMED_MAX {
+            return None;
+        }
+        let can_scale = |workload: &&Version| {
+            matches!(workload.role(), Role::Deployment | Role::StatefulSet | Role::ReplicaSet)
+        };
+        let mut replicas = BTreeMap::new();
+        for pod in pods {
+            let workload = self
+                .workloads
+                .iter()
+                .filter(can_scale)
+                .find(|workload| pod.belongs_to(workload))?;
+            replicas
+                .entry(workload.id.to_string())
+                .or_insert_with(|| workload.json()["spec"]["replicas"].as_u64().unwrap_or(1));
+        }
+        let names = Vec::from_iter(pods.iter().map(|pod| pod.version.id.to_string()));
+        if !replicas.keys().chain(&names).all(|word| is_safe_in_a_shell(word)) {
+            return None;
+        }
+        let scale = |workload: &String, count: u64| {
+            format!("kubectl scale -n {namespace} {workload} --replicas={count}")
+        };
+        let mut steps = Vec::from_iter(replicas.keys().map(|workload| scale(workload, 0)));
+        steps.push(format!(
+            "kubectl wait -n {namespace} --for=delete --timeout=5m {}",
+            names.join(" ")
+        ));
+        steps.extend(replicas.iter().map(|(workload, count)| scale(workload, *count)));
+        Some(steps.join(" && "))
     }
 
     fn users_of(&self, id: &ObjectId, only_if_read_once: bool) -> Vec<&Pod> {
@@ -275,23 +355,14 @@ fn find_immutable_field(change: &Change) -> Option<String> {
     Some(pointer.trim_start_matches('/').replace('/', "."))
 }
 
-fn describe_restart(id: &ObjectId, cause: &str, pods: &[&Pod]) -> String {
-    let names = Vec::from_iter(pods.iter().map(|pod| pod.version.id.to_string()));
-    let mut sentence =
-        format!("{id} {cause}; after the undo, restart {}", warnings::list(&names, NAMED_MAX));
+fn command_to_delete(namespace: &str, pods: &[&Pod]) -> Option<String> {
     // Nothing would start a Pod without a controller again.
     let replaceable = pods.iter().filter(|pod| pod.version.is_derived()).take(NAMED_MAX);
-    let words = Vec::from_iter(replaceable.map(|pod| pod.version.id.name.as_str()));
-    if let Some(namespace) = &id.namespace
-        && !words.is_empty()
-        && words.iter().chain([&namespace.as_str()]).all(|word| is_safe_in_a_shell(word))
-    {
-        sentence.push_str(&format!(
-            ", for example with: kubectl delete pod -n {namespace} {}",
-            words.join(" ")
-        ));
+    let names = Vec::from_iter(replaceable.map(|pod| pod.version.id.name.as_str()));
+    if names.is_empty() || !names.iter().all(|name| is_safe_in_a_shell(name)) {
+        return None;
     }
-    sentence
+    Some(format!("kubectl delete pod -n {namespace} {}", names.join(" ")))
 }
 
 /// Every valid name of a Pod or a namespace passes. But any client of the store can write any key.

@@ -41,7 +41,11 @@ pub(super) enum Warning {
     Lacks(String),
     /// With the paths of the fields.
     LostSettings(Vec<String>),
+    ScalesClaimsAway,
+    CollectedClaim,
     NeedsReplace,
+    NeedsRecreation,
+    NeedsServerSide,
     NeedsSecondApply,
     StillDeleting,
     DeletedToo,
@@ -108,14 +112,26 @@ impl Warning {
             Self::UnseenParts => {
                 "you may not read all objects, so other deleted parts of the application can stay unnoticed"
             }
+            Self::ScalesClaimsAway => {
+                "gets fewer replicas and has whenScaled: Delete, so Kubernetes deletes the claims of the others"
+            }
+            Self::CollectedClaim => {
+                "its owner is deleted, so Kubernetes deletes this claim too, and may erase its volume"
+            }
             Self::NeedsReplace => {
-                "is immutable or has newer items in a list, so kubectl apply may not suffice; kubectl replace --force does"
+                "has newer items in a list, which kubectl apply may keep; kubectl replace removes them"
+            }
+            Self::NeedsRecreation => {
+                "differs in an immutable field, so delete this object before you apply its manifest"
+            }
+            Self::NeedsServerSide => {
+                "is too large for the annotation of kubectl apply, so add --server-side"
             }
             Self::NeedsSecondApply => {
                 "kubectl knows its resources only after it has created it, so apply the manifests twice"
             }
             Self::StillDeleting => {
-                "kubectl cannot cancel its deletion, so apply the manifests when it has gone"
+                "kubectl cannot cancel its deletion, so these manifests are incomplete; repeat the command when it has gone"
             }
             Self::DeletedToo => {
                 "also deleted, and seems to belong to the restored objects; select it to bring it back"
@@ -200,7 +216,7 @@ impl Warnings {
     }
 
     /// Adds what the user must know about each of these changes.
-    pub(super) fn add_consequences(&mut self, changes: &[Change]) {
+    pub(super) fn add_consequences<'a>(&mut self, changes: impl Iterator<Item = &'a Change>) {
         for change in changes {
             for warning in Warning::of_change(change) {
                 self.add(warning, &change.id);

@@ -23,7 +23,7 @@ pub(in crate::undo) fn is_automatic(id: &ObjectId, json: &Value) -> bool {
     let annotations = &json["metadata"]["annotations"];
     let name = id.name.as_str();
     let has_known_name = match (id.resource.group(), id.resource.plural()) {
-        ("", "serviceaccounts") => name == "default",
+        ("", "serviceaccounts") => name == "default" || is_account_of_controller(id, labels),
         ("", "services") => is_api_server(id),
         ("", "namespaces") => {
             ["default", "kube-system", "kube-public", "kube-node-lease"].contains(&name)
@@ -55,6 +55,22 @@ pub(in crate::undo) fn is_maintained(id: &ObjectId) -> bool {
         }
         _ => false,
     }
+}
+
+/// `kube-controller-manager` creates an account for each of its controllers. Unlike those of charts, they have no labels.
+fn is_account_of_controller(id: &ObjectId, labels: &Value) -> bool {
+    const ENDINGS: [&str; 7] = [
+        "-controller",
+        "-collector",
+        "-autoscaler",
+        "-binder",
+        "-publisher",
+        "-cleaner",
+        "-signer",
+    ];
+    id.namespace.as_deref() == Some("kube-system")
+        && labels.is_null()
+        && ENDINGS.iter().any(|ending| id.name.ends_with(ending))
 }
 
 fn is_api_server(id: &ObjectId) -> bool {

@@ -33,6 +33,8 @@ pub(in crate::undo) fn of(id: &ObjectId, json: &Value) -> Vec<Reference> {
         role if role.is_workload() => found.in_pod(&spec["template"]["spec"]),
         Role::Volume => found.mentions_object("persistentvolumeclaims", &spec["claimRef"]),
         Role::Binding => found.in_binding(json),
+        Role::Definition => found
+            .mentions_object("services", &spec["conversion"]["webhook"]["clientConfig"]["service"]),
         Role::Extension => {
             found.mentions_object("services", &spec["service"]);
             for webhook in items(&json["webhooks"]) {

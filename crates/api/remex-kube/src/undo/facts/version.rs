@@ -85,6 +85,8 @@ pub(in crate::undo) struct Version {
     pub(in crate::undo) is_erased_with_claim: bool,
     /// The API versions that a definition has.
     pub(in crate::undo) defined_versions: BTreeSet<String>,
+    /// Those of them that clients can use.
+    pub(in crate::undo) served_versions: BTreeSet<String>,
     /// The API versions in which the resources of a definition may be stored.
     pub(in crate::undo) stored_versions: BTreeSet<String>,
     /// A hash of all fields except [`BOOKKEEPING`].
@@ -128,6 +130,10 @@ impl Version {
             binding: binding(role, spec),
             is_erased_with_claim: spec["persistentVolumeReclaimPolicy"] == "Delete",
             defined_versions: items(&definition["spec"]["versions"])
+                .filter_map(|version| text(&version["name"]))
+                .collect(),
+            served_versions: items(&definition["spec"]["versions"])
+                .filter(|version| version["served"] != false)
                 .filter_map(|version| text(&version["name"]))
                 .collect(),
             stored_versions: items(&definition["status"]["storedVersions"])
@@ -180,6 +186,12 @@ impl Version {
 
     /// Returns whether a built-in controller makes this object from its owner.
     pub(in crate::undo) fn is_derived(&self) -> bool {
+        // The claims of an ephemeral volume or of a device come from a template in their Pod.
+        let is_claim =
+            self.role() == Role::Claim || self.id.resource.is("resource.k8s.io", "resourceclaims");
+        if is_claim {
+            return self.owners.iter().any(|owner| owner.is_controller && owner.kind == "Pod");
+        }
         self.role().is_usually_derived() && self.controller().is_some()
     }
 

@@ -41,8 +41,7 @@ impl Planner<'_> {
         let mut releases = BTreeSet::new();
         for change in self.changes.values() {
             // `undo secrets` also selects the records, but that is no request for the whole release.
-            let is_wanted =
-                self.goal.entry.is_some() || change.reason.is_some() || selection.parts.is_empty();
+            let is_wanted = change.reason.is_some() || selection.parts.is_empty();
             if is_wanted && !selection.depends_on_content() {
                 releases.extend(Release::of_record(&change.id));
             }

@@ -7,9 +7,9 @@ use remex_ops::compute;
 use serde_json::Value;
 
 use super::{Planner, Sides};
-use crate::object::{Draft, LAST_APPLIED};
+use crate::object::Draft;
 use crate::undo::facts::automatic::{self, Settings};
-use crate::undo::facts::{BOOKKEEPING, Role, Version};
+use crate::undo::facts::{Role, Version};
 use crate::undo::warnings::Warning;
 use crate::{ObjectId, Resource};
 
@@ -23,7 +23,12 @@ impl Planner<'_> {
         if self.changes.contains_key(id) || self.is_excluded(id) {
             return Ok(());
         }
-        let Some(sides) = self.read_for_goal(id).await? else { return Ok(()) };
+        let sides = match self.goal.entry {
+            Some(entry) if reason.is_none() => self.revert_entry(id, entry).await?,
+            // What the undo adds for the objects of an entry is deleted, so it has no later changes.
+            _ => Some(self.read(id).await?),
+        };
+        let Some(sides) = sides else { return Ok(()) };
         if let Some(earlier) = &sides.earlier
             && earlier.is_deleting
             && self.earlier.skips_deletions
@@ -43,54 +48,6 @@ impl Planner<'_> {
             self.add(id, reason, sides);
         }
         Ok(())
-    }
-
-    /// Reads both versions. For the undo of one entry, the earlier version also gets the later changes of the object.
-    /// Returns `None` if the object must stay as it is.
-    async fn read_for_goal(&mut self, id: &ObjectId) -> Result<Option<Sides>, Error> {
-        let sides = self.read(id).await?;
-        let Some(entry) = self.goal.entry else { return Ok(Some(sides)) };
-        if !self.is_named(id) {
-            return Ok(Some(sides));
-        }
-        let after = self.current.read(id, entry).await?;
-        let Some(after) = after.filter(|version| !version.is_deleting) else {
-            // The entry is a deletion. If the object is back, its later changes are no part of the entry.
-            let is_back = match (&sides.current, &sides.earlier) {
-                (Some(current), Some(earlier)) => {
-                    !current.is_deleting && current.is_same_object(earlier)
-                }
-                _ => false,
-            };
-            return Ok(if is_back { None } else { Some(sides) });
-        };
-        let current = sides.current.filter(|current| current.is_same_object(&after));
-        let Some(before) = sides.earlier else {
-            // The entry has created the object. Another object with its name is not ours to delete.
-            if current.as_ref().is_some_and(|current| !current.has_content_of(&after)) {
-                self.warnings.add(Warning::ChangedSince, id);
-            }
-            return Ok(Some(Sides { current, earlier: None }));
-        };
-        let Some(current) = current.filter(|current| !current.is_deleting) else {
-            self.leave_out_conflict(
-                id,
-                format!("{} was deleted after revision {entry}", id.describe()),
-            );
-            return Ok(None);
-        };
-        let newest = Arc::clone(&current);
-        match compute(move || revert(&newest, &after, before)).await? {
-            Ok(reverted) => Ok(Some(Sides { current: Some(current), earlier: Some(reverted) })),
-            Err(field) => {
-                let reason = format!(
-                    "{field} of {} was changed again after revision {entry}",
-                    id.describe()
-                );
-                self.leave_out_conflict(id, reason);
-                Ok(None)
-            }
-        }
     }
 
     /// The history has no version of the object from before its deletion began.
@@ -166,6 +123,23 @@ impl Planner<'_> {
         if newer.is_automatic {
             return self.carry_over_settings(newer, earlier).await;
         }
+        // Deleting and creating it is the only way to change an immutable object, so the user regards that as a change.
+        if (newer.is_immutable || earlier.is_immutable) && !self.goal.options.restores_only {
+            let [new, old] = [Arc::clone(newer), Arc::clone(earlier)];
+            if let Some(changed) = compute(move || with_identity_of(&new, &old)).await? {
+                if !changed.has_content_of(newer) {
+                    self.add(
+                        id,
+                        None,
+                        Sides {
+                            current: Some(Arc::clone(newer)),
+                            earlier: Some(Arc::new(changed)),
+                        },
+                    );
+                }
+                return Ok(());
+            }
+        }
         let is_named = self.is_named(id);
         if newer.replaces(earlier) && !is_named {
             if newer.is_derived() || matches!(newer.role(), Role::Endpoints | Role::IpAddress) {
@@ -218,31 +192,16 @@ impl Planner<'_> {
     }
 }
 
-/// Returns `current` without the change from `before` to `after`. The error is the field that was changed again.
-fn revert(
-    current: &Version,
-    after: &Version,
-    before: Arc<Version>,
-) -> Result<Arc<Version>, String> {
-    // These two cases need no look inside, so they also work for an encrypted object.
-    if current.has_content_of(after) || current.has_content_of(&before) {
-        return Ok(before);
+/// Returns `earlier` as a version of the object that has its name now.
+fn with_identity_of(newer: &Version, earlier: &Version) -> Option<Version> {
+    let mut draft = Draft::open(earlier.bytes())?;
+    let identity = Draft::open(newer.bytes())?;
+    if !draft.has_encoding_of(&identity) {
+        return None;
     }
-    let drafts = [current, after, &before].map(|version| Draft::open(version.bytes()));
-    let unknown_field = || "the content".to_owned();
-    let [Some(mut reverted), Some(after), Some(mut before)] = drafts else {
-        return Err(unknown_field());
-    };
-    if !reverted.has_encoding_of(&after) || !reverted.has_encoding_of(&before) {
-        return Err(unknown_field());
-    }
-    // Every later change touches these fields too, which is no conflict. They keep their current values.
-    let last_applied = ["metadata", "annotations", LAST_APPLIED];
-    for path in BOOKKEEPING.into_iter().chain([&last_applied[..]]) {
-        before.copy(path, &after);
-    }
-    reverted.revert(&after, &before)?;
-    Ok(Arc::new(current.with_bytes(reverted.to_bytes())))
+    draft.copy(&["metadata", "uid"], &identity);
+    draft.copy(&["metadata", "creationTimestamp"], &identity);
+    Some(earlier.with_bytes(draft.to_bytes()))
 }
 
 /// Returns why Kubernetes could not follow a change, for the fields that the API server lets move in only one direction.

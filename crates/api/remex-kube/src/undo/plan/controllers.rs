@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use remex_model::{Error, ErrorCode};
+use remex_ops::compute;
 
-use super::Planner;
+use super::{LeftOut, Planner};
 use crate::undo::facts::{Role, Version, containers, sibling};
 use crate::undo::read::unless;
+use crate::undo::warnings::Warning;
 use crate::undo::{Action, Change, OWNER_LEVELS_MAX};
 use crate::{ObjectId, Resource};
 
@@ -31,17 +33,19 @@ impl Planner<'_> {
                 with_stopping_pods.extend(change.id.namespace.as_ref().map(ObjectId::namespace));
             }
         }
-        // No controller works in a namespace that comes or goes, so the undo writes all its objects. But Pods that are still
-        // stopping cannot return, and with only the others the controllers would miscount: see `write::wake`.
+        // No controller works in a namespace that comes or goes, so the undo writes all its objects. The exception is a
+        // namespace whose Pods are still stopping. These cannot return, so there the controllers must start all Pods anew.
         let is_rebuilt = |planner: &Self, container: &ObjectId| {
             planner.comes_or_goes(container) && !with_stopping_pods.contains(container)
         };
         let mut derived = Vec::new();
         for change in &changes {
             let id = change.id.clone();
-            if self.is_kind_selected(&id)
-                || containers(&id).iter().any(|container| is_rebuilt(self, container))
-            {
+            // Existing endpoints have the addresses of today's Pods, whatever happens to their namespace.
+            let has_addresses = matches!(change.role(), Role::Endpoints | Role::EndpointSlice)
+                && change.action() == Action::Change;
+            let is_in_rebuilt = containers(&id).iter().any(|container| is_rebuilt(self, container));
+            if self.is_kind_selected(&id) || (is_in_rebuilt && !has_addresses) {
                 continue;
             }
             if change.version().is_derived() {
@@ -121,11 +125,54 @@ impl Planner<'_> {
             if let Some(staying) =
                 contents.iter().find(|object| !self.changes.contains_key(&object.id))
             {
-                self.leave_out_because(&container.id, format!("{} stays", staying.id.describe()));
+                let reason = format!("{} still contains {}", container.id, staying.id);
+                // With an entry, the user has not excepted this object, and may not know of it.
+                let is_conflict =
+                    self.goal.entry.is_some() && !self.goal.selection.excepts(&staying.id);
+                self.leave_out(LeftOut { id: container.id, reason, is_conflict });
             }
         }
         Ok(())
     }
+    /// Warns of the claims that Kubernetes will delete because of the plan, although they are not in it.
+    pub(super) async fn warn_of_erased_claims(&mut self) -> Result<(), Error> {
+        for change in Vec::from_iter(self.changes.values().cloned()) {
+            let Some(current) = change.current.clone() else { continue };
+            let may_own_claims =
+                change.role() == Role::StatefulSet || change.id.resource.is_custom();
+            if !may_own_claims || change.id.namespace.is_none() {
+                continue;
+            }
+            if let Some(earlier) = change.earlier.clone() {
+                if change.role() == Role::StatefulSet
+                    && compute(move || erases_by_scaling(&current, &earlier)).await?
+                {
+                    self.warnings.add(Warning::ScalesClaimsAway, &change.id);
+                }
+                continue;
+            }
+            let claims = self
+                .current
+                .all(Resource::new("", "persistentvolumeclaims"), change.id.namespace.clone())
+                .await;
+            for claim in unless(ErrorCode::Denied, claims)?.unwrap_or_default() {
+                let is_owned =
+                    claim.owners.iter().any(|owner| Some(&owner.uid) == current.uid.as_ref());
+                if is_owned && !self.changes.contains_key(&claim.id) {
+                    self.warnings.add(Warning::CollectedClaim, &claim.id);
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+fn erases_by_scaling(current: &Version, earlier: &Version) -> bool {
+    let now = current.json();
+    let then = earlier.json();
+    let deletes_claims =
+        then["spec"]["persistentVolumeClaimRetentionPolicy"]["whenScaled"] == "Delete";
+    deletes_claims && then["spec"]["replicas"].as_u64() < now["spec"]["replicas"].as_u64()
 }
 
 fn node_of(pod: &Version) -> Option<ObjectId> {

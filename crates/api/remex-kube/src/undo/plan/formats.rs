@@ -59,6 +59,9 @@ impl Planner<'_> {
                     _ => self.check_built_in_version(change.version()).await?,
                 };
             }
+            if obstacle.is_none() && matches!(change.role(), Role::Definition | Role::Extension) {
+                obstacle = self.check_services(&change).await?;
+            }
             if let Some(reason) = obstacle {
                 self.leave_out_because(&change.id, reason);
             }
@@ -178,6 +181,13 @@ impl Planner<'_> {
                  of this kind"
             )));
         }
+        if self.goal.options.is_for_kubectl
+            && let Some(name) = possible.difference(&definition.served_versions).next()
+        {
+            return Ok(Some(format!(
+                "it is stored in the version {name}, which {id} no longer serves"
+            )));
+        }
         let is_recorded = definition.stored_versions.is_empty()
             || possible.is_subset(&definition.stored_versions);
         if !is_recorded && !self.goal.options.is_for_kubectl {
@@ -207,6 +217,28 @@ impl Planner<'_> {
         }
         if !lost.is_empty() {
             self.warnings.add(Warning::DropsStoredVersion, &change.id);
+        }
+        Ok(None)
+    }
+
+    /// The API server calls a Service for a webhook or an APIService, and fails the requests of all users without it.
+    async fn check_services(&mut self, change: &Change) -> Result<Option<String>, Error> {
+        for reference in &change.version().references {
+            let service = &reference.target;
+            let is_used_now = change
+                .current
+                .as_ref()
+                .is_some_and(|current| current.references.contains(reference));
+            let will_exist = match self.changes.get(service) {
+                Some(planned) => planned.earlier.is_some(),
+                None => self.current.get_alive(service).await?.is_some(),
+            };
+            if !will_exist && !is_used_now && self.earlier.get(service).await?.is_some() {
+                return Ok(Some(format!(
+                    "the API server would call {}, which is deleted; bring that back first",
+                    service.describe()
+                )));
+            }
         }
         Ok(None)
     }

@@ -11,6 +11,7 @@ mod compare;
 mod controllers;
 mod formats;
 mod needs;
+mod revert;
 mod select;
 mod status;
 
@@ -35,9 +36,17 @@ pub(super) struct Goal {
     pub(super) selection: Selection,
     /// The revision whose state the objects get.
     pub(super) to: Revision,
-    /// If only one revision is taken back, this revision. Later changes of its objects then stay.
+    /// If only the changes up to a revision are taken back, this revision. Later changes of the objects then stay.
     pub(super) entry: Option<Revision>,
+    /// See [`Reader::deleted_before`].
+    pub(super) deleted_before: BTreeMap<ObjectId, Revision>,
     pub(super) options: Options,
+}
+
+impl Goal {
+    pub(super) fn new(selection: Selection, to: Revision, options: Options) -> Self {
+        Self { selection, to, entry: None, deleted_before: BTreeMap::new(), options }
+    }
 }
 
 /// An object that differs from its earlier state, and that the undo does not write.
@@ -106,6 +115,7 @@ impl<'a> Planner<'a> {
             self.warnings = warnings_of_selection.clone();
             Box::pin(self.build(&selected.objects)).await?;
             if self.left_out.len() == left_out_before {
+                Box::pin(self.warn_of_erased_claims()).await?;
                 Box::pin(self.update_statuses()).await?;
                 Box::pin(self.name_other_parts(&selected.unknown)).await?;
                 return self.finish();

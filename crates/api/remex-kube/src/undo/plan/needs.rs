@@ -142,9 +142,12 @@ impl Planner<'_> {
                     }
                 }
                 Need::Excluded | Need::Absent => self.leave_out_without(version, &owner.id),
+
                 // The owner with this UID is gone, so an existing one only has its name.
                 Need::Exists(_) | Need::Planned => {
-                    let is_replaceable = version.is_derived() && !self.is_named(id);
+                    // The user could not free the name of an owner that Kubernetes creates again.
+                    let is_replaceable =
+                        owner.is_automatic || (version.is_derived() && !self.is_named(id));
                     if is_replaceable || self.is_excluded(&owner.id) {
                         self.leave_out_without(version, &owner.id);
                     } else {

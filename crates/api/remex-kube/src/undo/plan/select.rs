@@ -7,6 +7,7 @@ use remex_model::{Error, ErrorCode};
 
 use super::Planner;
 use crate::undo::facts::{Role, Version};
+use crate::undo::read::Source;
 use crate::undo::warnings::Warning;
 use crate::{ObjectId, Release};
 
@@ -43,19 +44,19 @@ impl Planner<'_> {
                 selected.unknown.insert(version.id.clone());
             }
         }
-        if selected.objects.is_empty()
-            && selected.unknown.is_empty()
-            && !self.has_selected_release().await?
-        {
+        let is_empty = selected.objects.is_empty() && selected.unknown.is_empty();
+        if is_empty && self.goal.entry.is_none() && !self.has_selected_release().await? {
+            // A mistyped namespace has a better message, with a suggestion. That of a backup can be older than the history.
+            if let Source::Store(call) = self.earlier.source {
+                selection.check_namespace(call).await?;
+            }
             return Err(self.no_such_object(None));
         }
         // In a list of names, the other objects would hide a mistyped one.
         for id in selection.parts.iter().filter_map(|part| part.object()) {
-            let sides = self.read(&id).await?;
-            if sides.current.is_none() && sides.earlier.is_none() {
-                return Err(self.no_such_object(Some(&id)));
-            }
+            self.check_existence(&id).await?;
         }
+        self.check_exceptions().await?;
         self.add_contents(&mut selected).await?;
         Ok(selected)
     }
@@ -117,16 +118,71 @@ impl Planner<'_> {
         let mut containers = Vec::from_iter(selected.objects.keys().cloned());
         containers.retain(|id| Role::of(&id.resource).is_container());
         for container in containers {
-            let existed = self.earlier.get(&container).await?.is_some();
-            if existed && self.current.get_alive(&container).await?.is_some() {
-                continue;
-            }
-            let mut contents = self.earlier.contents(&container).await?;
-            contents.extend(self.current.contents(&container).await?);
+            let contents = self.find_contents(&container).await?;
             for version in contents {
                 let reason = || Some(format!("part of {container}"));
                 selected.objects.entry(version.id.clone()).or_insert_with(reason);
             }
+        }
+        Ok(())
+    }
+
+    /// Returns the contents of a selected container that the undo must look at.
+    async fn find_contents(&mut self, container: &ObjectId) -> Result<Vec<Arc<Version>>, Error> {
+        let earlier = self.earlier.get(container).await?;
+        let (Some(earlier), Some(current)) = (&earlier, self.current.get_alive(container).await?)
+        else {
+            let mut contents = self.current.contents(container).await?;
+            // What a user has put into it since is no part of the entry that has created it.
+            if earlier.is_none() && self.goal.entry.is_some() {
+                contents.retain(|version| version.is_automatic);
+            }
+            contents.extend(self.earlier.contents(container).await?);
+            return Ok(contents);
+        };
+        // The container exists. If it was deleted in between, a user or an interrupted undo has brought it back empty.
+        let was_deleted = match self.goal.entry {
+            Some(entry) => self.read_after(container, entry).await?.is_none(),
+            None => !current.is_same_object(earlier),
+        };
+        let mut missing = Vec::new();
+        if was_deleted {
+            for version in self.earlier.contents(container).await? {
+                if self.current.get_alive(&version.id).await?.is_none() {
+                    missing.push(version);
+                }
+            }
+        }
+        Ok(missing)
+    }
+
+    /// A mistyped exception would protect nothing.
+    async fn check_exceptions(&mut self) -> Result<(), Error> {
+        let selection = &self.goal.selection;
+        // The extract of a backup lacks the excepted objects.
+        if matches!(self.earlier.source, Source::Backup(_)) {
+            return Ok(());
+        }
+        let of_parts = selection.parts.iter().find_map(|part| part.namespace.clone());
+        let of_release = selection.release.as_ref().and_then(|release| release.namespace.clone());
+        let namespace = selection.namespace.clone().or(of_parts).or(of_release);
+        for part in &selection.excepted {
+            let Some(mut id) = part.object() else { continue };
+            if part.is_namespaced {
+                let Some(namespace) = &namespace else { continue };
+                id.namespace = Some(namespace.clone());
+            }
+            self.check_existence(&id).await?;
+        }
+        Ok(())
+    }
+
+    async fn check_existence(&mut self, id: &ObjectId) -> Result<(), Error> {
+        let sides = self.read(id).await?;
+        // An entry can have created an object that is already deleted again.
+        let is_of_entry = self.goal.entry.is_some() && self.is_named(id);
+        if sides.current.is_none() && sides.earlier.is_none() && !is_of_entry {
+            return Err(self.no_such_object(Some(id)));
         }
         Ok(())
     }

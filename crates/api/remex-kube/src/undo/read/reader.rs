@@ -19,6 +19,9 @@ pub(in crate::undo) struct Reader<'a> {
     pub(in crate::undo) at: Revision,
     /// Whether an object with a `deletionTimestamp` is replaced by its last version without one, if that is still stored.
     pub(in crate::undo) skips_deletions: bool,
+    /// Objects that were deleted just before the moment, each with a revision at which it still existed. They count as
+    /// existing if they are asked for by name, but are in no selection.
+    pub(in crate::undo) deleted_before: BTreeMap<ObjectId, Revision>,
     /// `None` stands for an object that does not exist.
     objects: BTreeMap<ObjectId, Option<Arc<Version>>>,
     /// All existing objects of these selections are in `objects`.
@@ -34,6 +37,7 @@ impl<'a> Reader<'a> {
             registry,
             at,
             skips_deletions: false,
+            deleted_before: BTreeMap::new(),
             objects: BTreeMap::new(),
             complete: Vec::new(),
             custom_resources: None,
@@ -162,7 +166,13 @@ impl<'a> Reader<'a> {
                 namespace: namespace.clone(),
                 name: prefix.clone(),
             };
-            for id in self.names_beginning_with(&start, version.at).await? {
+            let mut candidates = self.names_beginning_with(&start, version.at).await?;
+            let deleted = self
+                .deleted_before
+                .keys()
+                .filter(|id| id.resource == claims && id.namespace == namespace);
+            candidates.extend(deleted.cloned());
+            for id in candidates {
                 let is_number = |suffix: &str| suffix.parse::<u32>().is_ok();
                 if id.name.strip_prefix(prefix).is_some_and(is_number) {
                     used.push(id);
@@ -240,10 +250,18 @@ impl<'a> Reader<'a> {
         if let Some(known) = self.objects.get(id) {
             return Ok(known.clone());
         }
-        if self.complete.iter().any(|selection| is_selected(selection, id)) {
-            return Ok(None);
+        let is_known_absent = self.complete.iter().any(|selection| is_selected(selection, id));
+        let mut version = if is_known_absent { None } else { self.read(id, at).await? };
+        if version.is_none()
+            && let Some(before_deletion) = self.deleted_before.get(id)
+        {
+            version =
+                unless(ErrorCode::Compacted, self.read(id, *before_deletion).await)?.flatten();
         }
-        let Some(version) = self.read(id, at).await? else {
+        let Some(version) = version else {
+            if is_known_absent {
+                return Ok(None);
+            }
             self.budget.count_object(0)?;
             self.objects.insert(id.clone(), None);
             return Ok(None);

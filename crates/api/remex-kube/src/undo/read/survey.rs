@@ -5,10 +5,10 @@
 
 use std::collections::BTreeSet;
 
-use remex_model::{Consistency, Error, KeyRange, Revision};
+use remex_model::{Consistency, Error, ErrorCode, KeyRange, Revision};
 use remex_ops::diff::{Comparison, compare};
 
-use super::{Budget, Reader, Source, Stored};
+use super::{Budget, Reader, Source, Stored, unless};
 use crate::undo::facts::{Role, Version};
 use crate::{Labels, ObjectId, Release};
 
@@ -97,6 +97,13 @@ impl Survey {
                 }
                 Source::Backup(_) => survey.add_range(earlier, range, namespaces).await?,
             }
+        }
+        for (id, at) in &earlier.deleted_before {
+            let record =
+                unless(ErrorCode::Compacted, earlier.source.get(&registry.key(id), *at).await)?
+                    .flatten();
+            let deleted = Vec::from_iter(record.map(|record| Stored { id: id.clone(), record }));
+            survey.add(deleted, *at, namespaces).await?;
         }
         Ok(survey)
     }

@@ -259,6 +259,7 @@ async fn object_that_kubernetes_has_created_again_gets_the_settings_or_names_the
 async fn pods_that_would_keep_the_bad_value_are_named() {
     let store = Store::new().await;
     let path = "configmaps/shop/a";
+    store.put(WEB, workload("web", "web", json!({}))).await;
     let variables = json!({"containers": [{"envFrom": [{"configMapRef": {"name": "a"}}]}]});
     store.put("pods/shop/older", running_pod("older", "web", variables.clone())).await;
     let to = store.put(path, object("a", json!({"value": "good"}))).await;
@@ -269,8 +270,13 @@ async fn pods_that_would_keep_the_bad_value_are_named() {
             running_pod("volume", "web", json!({"volumes": [{"configMap": {"name": "a"}}]})),
         )
         .await;
-    for (is_immutable, command) in [(false, "-n shop variable"), (true, "-n shop variable volume")]
-    {
+    for (is_immutable, command) in [
+        (false, "kubectl delete pod -n shop variable"),
+        (
+            true,
+            "pod/older pod/variable pod/volume && kubectl scale -n shop deployment/web --replicas=1",
+        ),
+    ] {
         let mut bad = object("a", json!({"value": "bad"}));
         bad["immutable"] = is_immutable.into();
         store.put(path, bad).await;
@@ -328,4 +334,60 @@ async fn object_that_a_terminating_namespace_loses_after_the_preview_returns_too
     store.apply(&plan).await.unwrap();
     assert_eq!(store.get(later).await, object("later", json!({})));
     assert_eq!(store.bytes(earlier).await, None);
+}
+
+#[tokio::test]
+async fn immutable_object_that_was_replaced_counts_as_changed() {
+    let store = Store::new().await;
+    let path = "configmaps/shop/a";
+    let immutable = |uid, value| {
+        let mut settings = object(uid, json!({"value": value}));
+        settings["immutable"] = true.into();
+        settings
+    };
+    let to = store.put(path, immutable("old", "good")).await;
+    store.put(path, immutable("new", "bad")).await;
+    store.undo("", to).await;
+    assert_eq!(store.get(path).await, immutable("new", "good"));
+}
+
+#[tokio::test]
+async fn claims_that_kubernetes_would_delete_are_named_or_left_to_their_pod() {
+    let store = Store::new().await;
+    let to = store.put(WEB, object("web", json!({}))).await;
+    store.put("persistentvolumeclaims/shop/scratch", owned("scratch", "v1", "Pod", "web-1")).await;
+    assert_eq!(order(&store.plan("", to).await.unwrap()), "");
+    store.put(DATABASE, database()).await;
+    store.put(CLAIM, owned("claim", "apps/v1", "StatefulSet", "db")).await;
+    assert!(warns(
+        &store.plan("sts/db", to).await.unwrap(),
+        "data-db-0 in shop: its owner is deleted"
+    ));
+}
+
+#[tokio::test]
+async fn webhook_does_not_return_without_its_service() {
+    let store = Store::new().await;
+    let path = "validatingwebhookconfigurations/a";
+    let mut webhook = object("a", json!({}));
+    webhook["webhooks"] =
+        json!([{"clientConfig": {"service": {"namespace": "shop", "name": "web"}}}]);
+    store.put(SERVICE, object("service", json!({}))).await;
+    let to = store.put(path, webhook).await;
+    store.delete(&[SERVICE, path]).await;
+    assert_eq!(left_out(&store.plan(path, to).await.unwrap()), "validatingwebhookconfiguration/a");
+}
+
+#[tokio::test]
+async fn token_of_a_replaced_account_does_not_block() {
+    let store = Store::new().await;
+    let [account, token] = ["serviceaccounts/shop/default", "secrets/shop/token"];
+    let annotations = json!({"kubernetes.io/service-account.name": "default", "kubernetes.io/service-account.uid": "old"});
+    store.put(account, object("old", json!({}))).await;
+    let to = store
+        .put(token, with_metadata(object("token", json!({})), "annotations", annotations))
+        .await;
+    store.delete(&[token]).await;
+    store.put(account, object("new", json!({}))).await;
+    assert_eq!(left_out(&store.plan("", to).await.unwrap()), "secret/token");
 }

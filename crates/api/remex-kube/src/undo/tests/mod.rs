@@ -381,7 +381,7 @@ async fn cycle_of_owners_is_restored() {
 }
 
 #[tokio::test]
-async fn replacement_that_appears_during_the_undo_stays_and_is_reported() {
+async fn replacement_that_appears_during_the_undo_stays_and_is_no_loss() {
     let (store, replicas) = (Store::new().await, "replicasets/shop/a");
     store.put(WEB, object("web", json!({}))).await;
     let to = store.put_replicas("a").await;
@@ -389,11 +389,7 @@ async fn replacement_that_appears_during_the_undo_stays_and_is_reported() {
     let plan = store.plan("", to).await.unwrap();
     let writer = Writer::prepare(&store.call, &plan).await.unwrap();
     store.put(replicas, owned("new", "apps/v1", "Deployment", "web")).await;
-    let warnings = writer.write().await.unwrap().warnings;
-    assert!(
-        warnings[0].starts_with("pod/a in shop, replicaset/a in shop: left out"),
-        "{warnings:?}"
-    );
+    assert!(writer.write().await.unwrap().left_out.is_empty());
     assert_eq!(store.get(replicas).await["metadata"]["uid"], "new");
     assert_eq!(store.bytes("pods/shop/a").await, None);
 }

@@ -53,6 +53,8 @@ async fn selectors_narrow_an_undo() {
     );
     let mistyped = undo_of(Selector { kind: some("secret/a,deploy/wbe"), ..in_shop() }, to);
     assert_eq!(mistyped.plan(&store.call).await.unwrap_err().code, ErrorCode::KeyNotFound);
+    let mistyped = undo_of(Selector { except: some("cm/nwer"), ..in_shop() }, to);
+    assert_eq!(mistyped.plan(&store.call).await.unwrap_err().code, ErrorCode::KeyNotFound);
 }
 
 #[tokio::test]
@@ -186,4 +188,68 @@ async fn manifests_have_only_what_a_user_writes() {
     );
     assert!(manifests.warnings.last().unwrap().ends_with("kubectl delete configmap/newer -n shop"));
     assert!(plan.manifests(&store.call, true).await.unwrap().yaml.contains("password: hidden"));
+}
+
+#[tokio::test]
+async fn upgrade_of_helm_is_taken_back_as_a_whole_unless_another_one_follows() {
+    let store = Store::new().await;
+    let second = "secrets/shop/sh.helm.release.v1.web.v2";
+    let record =
+        |uid, status| with_metadata(object(uid, json!({})), "labels", json!({"status": status}));
+    let web = |image, replicas| {
+        let mut web = of_release("web");
+        web["spec"] = json!({"image": image, "replicas": replicas});
+        web
+    };
+    store.put(WEB, web("good", 1)).await;
+    store.put(RECORD, record("one", "deployed")).await;
+    let first = store.put(second, record("two", "pending-upgrade")).await;
+    store.put(WEB, web("bad", 1)).await;
+    store.put(RECORD, record("one", "superseded")).await;
+    let last = store.put(second, record("two", "deployed")).await;
+    store.put(WEB, web("bad", 2)).await;
+    store.put("configmaps/shop/later", of_release("later")).await;
+    for revision in first..=last {
+        let expected = "change secret/sh.helm.release.v1.web.v1, change deployment/web, delete secret/sh.helm.release.v1.web.v2";
+        assert_eq!(store.order_of(entry(revision)).await, expected);
+    }
+    let plan = entry(first).plan(&store.call).await.unwrap();
+    store.put("secrets/shop/sh.helm.release.v1.web.v3", record("three", "deployed")).await;
+    assert_eq!(entry(first).plan(&store.call).await.unwrap_err().code, ErrorCode::Conflict);
+    store.apply(&plan).await.unwrap();
+    assert_eq!(store.get(WEB).await, web("good", 2));
+}
+
+#[tokio::test]
+async fn entry_restores_a_claim_that_the_same_command_has_deleted_first() {
+    let store = Store::new().await;
+    let [set, claim] = ["statefulsets/shop/db", "persistentvolumeclaims/shop/data-db-0"];
+    store.put(claim, object("claim", json!({}))).await;
+    store.put("configmaps/shop/a", object("a", json!({}))).await;
+    store
+        .put(set, object("db", json!({"volumeClaimTemplates": [{"metadata": {"name": "data"}}]})))
+        .await;
+    store.delete(&[claim, "configmaps/shop/a"]).await;
+    let deleted = store.delete(&[set]).await;
+    assert_eq!(
+        store.order_of(entry(deleted)).await,
+        "restore persistentvolumeclaim/data-db-0, restore statefulset/db"
+    );
+}
+
+#[tokio::test]
+async fn entry_of_a_namespace_keeps_later_work_and_fills_one_that_was_created_again() {
+    let store = Store::new().await;
+    store.delete(&[SHOP]).await;
+    let created = store.put(SHOP, object("shop", json!({}))).await;
+    store.put(WEB, object("web", json!({}))).await;
+    assert_eq!(entry(created).plan(&store.call).await.unwrap_err().code, ErrorCode::Conflict);
+    let requested = store.put(SHOP, deleting("shop")).await;
+    store.delete(&[WEB, SHOP]).await;
+    store.put(SHOP, object("again", json!({}))).await;
+    store.put("configmaps/shop/newer", object("newer", json!({}))).await;
+    assert_eq!(
+        store.order_of(skipping_conflicts(entry(requested))).await,
+        "restore deployment/web"
+    );
 }

@@ -96,11 +96,15 @@ impl<'a> Writer<'a> {
         }
         let mut warnings = Warnings::default();
         let mut left_out = Vec::new();
-        for (id, reason) in self.skipped {
-            // A running API server reserves the address of a restored Service itself.
-            if Role::of(&id.resource) != Role::IpAddress {
-                warnings.add(Warning::LeftOut(reason.clone()), &id);
-                left_out.push(LeftOut { id, reason, is_conflict: false });
+        for change in &self.plan.changes {
+            // Such an object is as good as restored: its controller, or the API server, has been faster than the undo.
+            let is_replaceable = change.version().is_derived()
+                || matches!(change.role(), Role::IpAddress | Role::Endpoints);
+            if let Some(reason) = self.skipped.remove(&change.id)
+                && !is_replaceable
+            {
+                warnings.add(Warning::LeftOut(reason.clone()), &change.id);
+                left_out.push(LeftOut { id: change.id.clone(), reason, is_conflict: false });
             }
         }
         Ok(Written { revision: self.store.revision, left_out, warnings: warnings.describe() })

@@ -30,17 +30,28 @@ const PAUSE_MAX: Duration = Duration::from_secs(20);
 /// By default, the garbage collector sends 40 requests per second, and needs one or two for a dependent.
 const COLLECTOR_MS_PER_DEPENDENT: u64 = 35;
 
-/// The levels at the end of a wave, for the objects that follow all others.
-const LEVEL_OF_ENCRYPTED: usize = usize::MAX - 2;
-const LEVEL_OF_ENCRYPTED_DEPENDENTS: usize = usize::MAX - 1;
-const LEVEL_OF_CONTAINERS: usize = usize::MAX;
-
 /// When an object is written.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Place {
     wave: usize,
-    /// The order within the wave.
-    level: usize,
+    level: Level,
+}
+
+/// The order within a wave.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Level {
+    /// With the length of the chain of objects that must come earlier.
+    Ordinary(usize),
+    Encrypted,
+    /// Such as an encrypted ReplicaSet, whose owner is probably among the other encrypted objects.
+    EncryptedDependent,
+    Container,
+}
+
+impl Default for Level {
+    fn default() -> Self {
+        Self::Ordinary(0)
+    }
 }
 
 type Places<'a> = BTreeMap<&'a ObjectId, Place>;
@@ -105,41 +116,48 @@ fn places<'a>(puts: &[&'a Change]) -> Places<'a> {
     }
     let can_wait = |change: &Change| change.current.is_none() && !needed_early.contains(&change.id);
 
-    let mut places: Places<'a> = puts.iter().map(|change| (&change.id, Place::default())).collect();
-    let rules = rules(puts, |change| change.role().is_container() && can_wait(change));
-    // Each pass settles one more level. The limits keep a cycle of owners from growing without end.
-    for _ in 0..OWNER_LEVELS_MAX {
-        for Rule { first, second, needs_pause } in &rules {
-            let before = places[first];
-            let wave = OWNER_LEVELS_MAX.min(before.wave + usize::from(*needs_pause));
-            let earliest = Place { wave, level: before.level + 1 };
-            places.insert(second, places[second].max(earliest));
-        }
-    }
+    let comes_last = |change: &Change| change.role().is_container() && can_wait(change);
+    let mut places = follow_rules(puts, &rules(puts, comes_last));
 
     // The owners of an encrypted object are unknown, so it follows all objects that may be among them.
     let has_dependents = puts.iter().any(|change| change.version().has_owner());
-    let end = last_wave(&places) + usize::from(has_dependents);
-    for change in puts.iter().filter(|change| can_wait(change)) {
+    let after_owners = last_wave(&places) + usize::from(has_dependents);
+    for change in puts.iter().filter(|change| can_wait(change) && !change.version().is_readable()) {
         let place = match change.role() {
-            role if role.is_container() => Place { wave: end, level: LEVEL_OF_CONTAINERS },
-            _ if change.version().is_readable() => continue,
-            Role::Pod => Place { wave: end + 1, level: 0 },
+            Role::Pod => Place { wave: after_owners + 1, level: Level::default() },
             role if role.is_usually_derived() => {
-                Place { wave: end, level: LEVEL_OF_ENCRYPTED_DEPENDENTS }
+                Place { wave: after_owners, level: Level::EncryptedDependent }
             }
-            _ => Place { wave: end, level: LEVEL_OF_ENCRYPTED },
+            _ => Place { wave: after_owners, level: Level::Encrypted },
         };
         places.insert(&change.id, place);
     }
-    // Encrypted Pods can have added a wave, which the containers must follow too.
-    let end = last_wave(&places);
-    for place in places.values_mut().filter(|place| place.level == LEVEL_OF_CONTAINERS) {
-        place.wave = end;
+
+    // The containers end the last wave.
+    let end = last_wave(&places).max(after_owners);
+    for change in puts.iter().filter(|change| comes_last(change)) {
+        places.insert(&change.id, Place { wave: end, level: Level::Container });
     }
+
+    // Only then can Pods be created, so the webhooks need one more wave.
     let has_workloads = puts.iter().any(|change| change.role().is_workload());
     for change in puts.iter().filter(|change| change.role() == Role::Extension && has_workloads) {
-        places.insert(&change.id, Place { wave: end + 1, level: 0 });
+        places.insert(&change.id, Place { wave: end + 1, level: Level::default() });
+    }
+    places
+}
+
+/// Gives each object the earliest place that the rules allow.
+fn follow_rules<'a>(puts: &[&'a Change], rules: &[Rule<'a>]) -> Places<'a> {
+    let mut places: Places<'a> = puts.iter().map(|change| (&change.id, Place::default())).collect();
+    // Each pass settles one more level. The limits keep a cycle of owners from growing without end.
+    for _ in 0..OWNER_LEVELS_MAX {
+        for Rule { first, second, needs_pause } in rules {
+            let Place { wave, level: Level::Ordinary(level) } = places[first] else { continue };
+            let wave = OWNER_LEVELS_MAX.min(wave + usize::from(*needs_pause));
+            let earliest = Place { wave, level: Level::Ordinary(level + 1) };
+            places.insert(second, places[second].max(earliest));
+        }
     }
     places
 }

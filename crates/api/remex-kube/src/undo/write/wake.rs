@@ -27,7 +27,10 @@ pub(super) async fn wake(
 ) -> Result<(), Error> {
     let mut stalled = find_stalled(store, registry, namespace).await?;
     stalled.retain(|version| !matches!(version.role(), Role::Deployment | Role::StatefulSet));
-    // The garbage collector deletes the history of a DaemonSet while it is absent.
+    // The garbage collector deletes the dependents of an absent object. Data is worth more than five minutes.
+    let with_data = find_owners_of_data(store, registry, namespace).await?;
+    stalled.retain(|version| version.uid.as_ref().is_none_or(|uid| !with_data.contains(uid)));
+    // The history of a DaemonSet is among these dependents too, and is simply written again.
     let history = find_history(store, registry, namespace, &stalled).await?;
 
     let mut deleted = Vec::new();
@@ -88,6 +91,23 @@ async fn find_stalled(
         }
     }
     Ok(stalled)
+}
+
+/// Returns the UIDs of the objects that own a claim, a ConfigMap, a Secret or a Service.
+async fn find_owners_of_data(
+    store: &Store<'_>,
+    registry: &Registry,
+    namespace: &str,
+) -> Result<BTreeSet<String>, Error> {
+    let reader = store.reader();
+    let mut owners = BTreeSet::new();
+    for plural in ["persistentvolumeclaims", "configmaps", "secrets", "services"] {
+        let range = registry.range_of(&Resource::new("", plural), Some(namespace));
+        for object in reader.source.decode_all(registry, range, reader.at, Version::decode).await? {
+            owners.extend(object.owners.into_iter().map(|owner| owner.uid));
+        }
+    }
+    Ok(owners)
 }
 
 async fn find_history(

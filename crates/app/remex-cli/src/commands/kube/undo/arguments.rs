@@ -31,8 +31,9 @@ The command shows the objects, asks for confirmation, writes only these objects,
 workloads. Without a terminal, --yes is required. Admission and RBAC of Kubernetes are bypassed.
 
 Exit code 3 if there is no such object or the history does not go back so far, 4 if a name or an
-address has been taken or an object has changed, 7 if the undo is incomplete, 8 if a workload is not
-ready in time, 9 if not confirmed. Output formats: value (default), json (the object of the API).
+address has been taken or an object has changed, or if the named object is left out, 7 if the undo
+was interrupted, 8 if a workload is not ready in time, 9 if not confirmed.
+Output formats: value (default), json (the object of the API).
 
 Examples:
   remex kube undo 4712

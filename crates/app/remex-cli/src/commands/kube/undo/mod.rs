@@ -151,7 +151,10 @@ impl Run<'_> {
             return self.report(response, &format!("nothing to undo since {state}"));
         }
         let left_out = counted(preview.left_out.len() as u64, "object");
-        self.report(response, &format!("nothing was undone: {left_out} cannot return to {state}"))
+        self.report(response, &format!("nothing was undone: {left_out} cannot return to {state}"))?;
+        // In a whole namespace, such objects remain after every successful undo. But here they are all that the user has asked for.
+        let names_objects = self.arguments.entry.is_some() || self.arguments.objects.name.is_some();
+        if names_objects { Err(Failure::silent(Exit::ConditionFailed)) } else { Ok(()) }
     }
 
     async fn report_result(
@@ -186,7 +189,7 @@ impl Run<'_> {
         } else {
             watched.print(self.arguments.objects.namespace.as_deref())?;
         }
-        done.remind_of_restarts();
+        done.remind_of_open_work();
         watched.conclude(self.globals)
     }
 

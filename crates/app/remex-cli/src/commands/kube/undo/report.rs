@@ -137,8 +137,12 @@ impl Undone {
         }
     }
 
-    /// A Pod with an old value counts as ready, so the end of the output must mention it again.
-    pub(super) fn remind_of_restarts(&self) {
+    /// A Pod with an old value or an empty volume counts as ready, so the end of the output must mention the causes again.
+    pub(super) fn remind_of_open_work(&self) {
+        if !self.left_out.is_empty() {
+            let objects = counted(self.left_out.len() as u64, "object");
+            output::note_line(&format!("warning: the undo has left out {objects}, named above"));
+        }
         if !self.pods_to_restart.is_empty() {
             let pods = counted(self.pods_to_restart.len() as u64, "Pod");
             output::note_line(&format!(

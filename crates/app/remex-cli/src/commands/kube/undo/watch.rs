@@ -19,6 +19,8 @@ use crate::terminal::shell;
 
 /// Enough for the old Pods to stop, which takes 30 seconds by default, and for the new ones to start.
 const WAIT_DEFAULT: Duration = Duration::from_secs(90);
+/// A container without a probe is ready at its start, even if it crashes a moment later.
+const STEADY_TIME: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// The names of this many objects fit into one URL.
@@ -78,8 +80,9 @@ pub(super) async fn watch(
     };
     let mut watched = Watched { states: workloads.iter().map(unseen).collect(), end: End::Watched };
     let started = Instant::now();
-    let progress = spinner(String::new(), globals);
-    while !watched.open().is_empty() {
+    let mut ready_since = None;
+    let progress = spinner("checking the workloads".to_owned(), globals);
+    while !workloads.is_empty() {
         watched.end = match watched.poll(&arguments.objects, globals).await {
             Ok(true) if wait.is_none() => End::LacksNodes,
             Ok(_) => End::Watched,
@@ -91,19 +94,23 @@ pub(super) async fn watch(
             End::LacksNodes => true,
             End::Watched | End::Skipped => false,
         };
-        let open = watched.open();
-        let Some((name, state)) = open.first() else { break };
         if is_hopeless || started.elapsed() >= wait.unwrap_or(WAIT_DEFAULT) {
             break;
         }
-        let message = format!(
-            "waiting for {} of {}, such as {}: {}",
-            open.len(),
-            workloads.len(),
-            name.object,
-            state.detail
-        );
-        progress.set_message(output::on_a_line(&message, 200));
+        let open = watched.open();
+        if let Some((name, state)) = open.first() {
+            ready_since = None;
+            let message = format!(
+                "waiting for {} of {}, such as {}: {}",
+                open.len(),
+                workloads.len(),
+                name.object,
+                state.detail
+            );
+            progress.set_message(output::on_a_line(&message, 200));
+        } else if ready_since.get_or_insert_with(Instant::now).elapsed() >= STEADY_TIME {
+            break;
+        }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
     watched
@@ -115,12 +122,12 @@ impl Watched {
         self.states.iter().filter(|(_, state)| !state.ready).collect()
     }
 
-    /// Reads the objects that are not ready. Returns whether the cluster lacks Nodes.
+    /// Reads the state of all objects. Returns whether the cluster lacks Nodes.
     async fn poll(&mut self, selected: &KubeObjects, globals: &Globals) -> Result<bool, Failure> {
         let session = Session::open(globals)?;
-        let open = Vec::from_iter(self.open().into_iter().map(|(name, _)| name.clone()));
+        let names = Vec::from_iter(self.states.keys().cloned());
         let mut lacks_nodes = false;
-        let namespaces = open.chunk_by(|one, other| one.namespace == other.namespace);
+        let namespaces = names.chunk_by(|one, other| one.namespace == other.namespace);
         for batch in namespaces.flat_map(|objects| objects.chunks(OBJECTS_PER_REQUEST)) {
             let mut objects = KubeObjects::default();
             objects.kind =

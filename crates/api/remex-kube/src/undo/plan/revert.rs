@@ -1,0 +1,127 @@
+//! Takes back what one entry of the log did to an object, and keeps what has happened to the object since.
+//!
+//! This compares three versions: `before` and `after` the entry, and the `current` one.
+
+use std::sync::Arc;
+
+use remex_model::{Error, Revision};
+use remex_ops::compute;
+
+use super::{Planner, Sides};
+use crate::ObjectId;
+use crate::object::{Draft, LAST_APPLIED};
+use crate::undo::facts::{BOOKKEEPING, Version};
+use crate::undo::warnings::Warning;
+
+impl Planner<'_> {
+    /// Returns the current version and the one to write. `None` if the object must stay as it is.
+    pub(super) async fn revert_entry(
+        &mut self,
+        id: &ObjectId,
+        entry: Revision,
+    ) -> Result<Option<Sides>, Error> {
+        let Sides { current, earlier: before } = self.read(id).await?;
+        let after = self.read_after(id, entry).await?;
+        match (before, after) {
+            (None, None) => Ok(None),
+            (Some(before), None) => Ok(revert_deletion(current, before)),
+            (None, Some(after)) => Ok(self.revert_creation(current, &after)),
+            (Some(before), Some(after)) if before.has_content_of(&after) => Ok(None),
+            (Some(before), Some(after)) => self.revert_change(current, before, after, entry).await,
+        }
+    }
+
+    /// Returns an object as an entry has left it. `None` if the entry has deleted it, or has begun to.
+    pub(super) async fn read_after(
+        &mut self,
+        id: &ObjectId,
+        entry: Revision,
+    ) -> Result<Option<Version>, Error> {
+        Ok(self.current.read(id, entry).await?.filter(|version| !version.is_deleting))
+    }
+
+    fn revert_creation(
+        &mut self,
+        current: Option<Arc<Version>>,
+        created: &Version,
+    ) -> Option<Sides> {
+        // Another object with the same name is no part of the entry.
+        let current = current.filter(|current| current.is_same_object(created))?;
+        // This is no conflict, because controllers complete many objects after their creation.
+        if !current.has_content_of(created) {
+            self.warnings.add(Warning::ChangedSince, &current.id);
+        }
+        Some(Sides { current: Some(current), earlier: None })
+    }
+
+    async fn revert_change(
+        &mut self,
+        current: Option<Arc<Version>>,
+        before: Arc<Version>,
+        after: Version,
+        entry: Revision,
+    ) -> Result<Option<Sides>, Error> {
+        let id = before.id.clone();
+        let Some(current) =
+            current.filter(|current| current.is_same_object(&after) && !current.is_deleting)
+        else {
+            self.leave_out_conflict(
+                &id,
+                format!("{} was deleted after revision {entry}", id.describe()),
+            );
+            return Ok(None);
+        };
+        let newest = Arc::clone(&current);
+        match compute(move || revert_fields(&newest, &after, before)).await? {
+            Ok(reverted) => Ok(Some(Sides { current: Some(current), earlier: Some(reverted) })),
+            Err(field) => {
+                self.leave_out_conflict(
+                    &id,
+                    format!(
+                        "{field} of {} was changed again after revision {entry}",
+                        id.describe()
+                    ),
+                );
+                Ok(None)
+            }
+        }
+    }
+}
+
+fn revert_deletion(current: Option<Arc<Version>>, deleted: Arc<Version>) -> Option<Sides> {
+    // If the object is already back, its later changes are no part of the entry.
+    if current
+        .as_ref()
+        .is_some_and(|current| !current.is_deleting && current.is_same_object(&deleted))
+    {
+        return None;
+    }
+    Some(Sides { current, earlier: Some(deleted) })
+}
+
+/// Returns `current` without the change from `before` to `after`. The error is the field that was changed again.
+fn revert_fields(
+    current: &Version,
+    after: &Version,
+    before: Arc<Version>,
+) -> Result<Arc<Version>, String> {
+    // These two cases need no look inside, so they also work for an encrypted object.
+    if current.has_content_of(after) || current.has_content_of(&before) {
+        return Ok(before);
+    }
+    let drafts = [current, after, &before].map(|version| Draft::open(version.bytes()));
+    let unknown_field = || "the content".to_owned();
+    let [Some(mut reverted), Some(after), Some(mut before)] = drafts else {
+        return Err(unknown_field());
+    };
+    if !reverted.has_encoding_of(&after) || !reverted.has_encoding_of(&before) {
+        return Err(unknown_field());
+    }
+    // Every later change touches these fields too, which is no conflict. They keep their current values.
+    let last_applied = ["metadata", "annotations", LAST_APPLIED];
+    for path in BOOKKEEPING.into_iter().chain([&last_applied[..]]) {
+        before.copy(path, &after);
+    }
+    reverted.revert(&after, &before)?;
+    Ok(Arc::new(current.with_bytes(reverted.to_bytes())))
+}

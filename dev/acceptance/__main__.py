@@ -18,7 +18,7 @@ from dev.acceptance.trial import Trial
 
 JUDGES = [module.name.replace("_", "-") for module in pkgutil.iter_modules(judges.__path__)]
 # These judges run real kubelets, which is too slow for CI. They run only if they are named.
-NODE_JUDGES = ["kubelet"]
+NODE_JUDGES = ["kubelet", "kubelet-undo"]
 # These judges use the native API, which etcd does not have.
 REMEX_JUDGES = ["kubernetes-objects", "kubernetes-undo", "etcdutl", "python-client", "schemathesis"]
 REMEX_JUDGES += NODE_JUDGES
@@ -53,7 +53,14 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument(
         "--keep-after",
         metavar="STEP",
-        help="end the judge kubelet after this step or an error, and leave its nodes running until Ctrl-C",
+        help="end a judge with nodes after this step or an error, and leave them running until Ctrl-C",
+    )
+    parser.add_argument(
+        "--case",
+        action="append",
+        default=[],
+        metavar="NAME",
+        help="run only this case or group of the judge kubelet-undo; can be repeated",
     )
     parser.add_argument("--isolated-with-logs", type=Path, help=argparse.SUPPRESS)
     options = parser.parse_args()
@@ -65,6 +72,8 @@ def parse_options() -> argparse.Namespace:
         parser.error("--store remex needs --program, for example target/release/remex")
     if options.keep_after and (len(options.judges) != 1 or options.judges[0] not in NODE_JUDGES):
         parser.error(f"--keep-after needs exactly one judge with nodes: {', '.join(NODE_JUDGES)}")
+    if options.case and "kubelet-undo" not in options.judges:
+        parser.error("--case needs the judge kubelet-undo")
     options.etcd = options.etcd.resolve()
     options.program = (options.program or tools.ETCD_3_5 / "etcd").resolve()
     if not os.access(options.program, os.X_OK):
@@ -93,6 +102,7 @@ def run_isolated(judge: str, options: argparse.Namespace) -> tuple[bool, str]:
         *["--store", options.store, "--program", options.program, *(["--timed"] if options.timed else [])],
         *([f"--fuzz={options.fuzz}"] if options.fuzz else []),
         *([f"--keep-after={options.keep_after}"] if options.keep_after else []),
+        *(f"--case={name}" for name in options.case),
         f"--etcd={options.etcd}",
     ]
     # Variables such as ETCD_NAME or HTTP_PROXY must not change the result.

@@ -22,7 +22,9 @@ def expect(actual: object, expected: object) -> None:
         raise Failure(f"expected {expected!r:.1000}, got {actual!r:.1000}")
 
 
-def wait_for(what: str, probe: Callable[[], T | None], seconds: float = WAIT_SECONDS_MAX) -> T:
+def wait_for(
+    what: str, probe: Callable[[], T | None], seconds: float = WAIT_SECONDS_MAX, pause_seconds: float = 0.2
+) -> T:
     """Calls `probe` until it returns a true value without an error, and returns that value."""
     deadline = time.monotonic() + seconds
     while True:
@@ -34,7 +36,7 @@ def wait_for(what: str, probe: Callable[[], T | None], seconds: float = WAIT_SEC
             cause = f": {error}"
         if time.monotonic() > deadline:
             raise Failure(f"waited {seconds} s for {what}{cause}")
-        time.sleep(0.2)
+        time.sleep(pause_seconds)
 
 
 def run(*command: str | Path) -> str:

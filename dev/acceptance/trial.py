@@ -26,6 +26,7 @@ class Trial:
         self.fuzz_seconds: int | None = options.fuzz
         self.etcd_programs: Path = options.etcd
         self.keep_after: str | None = options.keep_after
+        self.cases: list[str] = options.case
         self.notes: list[str] = []
         self.passed = 0
         self.known = 0

@@ -9,11 +9,13 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from dev.acceptance import tools
 from dev.acceptance.api_server import CORE
 from dev.acceptance.cluster import Cluster
 from dev.acceptance.control_plane import DEPLOYMENTS, ControlPlane, create_pki
 from dev.acceptance.processes import WAIT_SECONDS_MAX, Failure, expect, run, wait_for
 from dev.acceptance.trial import Trial
+from dev.acceptance.undo import objects
 
 CONTROLLERS = (
     "deployment,replicaset,statefulset,namespace,endpoint,endpointslice,root-ca-cert-publisher,"
@@ -85,6 +87,14 @@ def judge(trial: Trial) -> None:
             expect(api.status_of("GET", SHOP), 404)
             expect(read_uids(api, f"{SHOP}/configmaps", f"{SHOP_APPS}/deployments"), set())
             api.create(f"{CORE}/services", "heir", spec=ADDRESS | NODE_PORT)
+        with trial.check("a resource in a dropped version of its CRD is left out"):
+            leave_out_dropped_version(api, cluster)
+        with trial.check("the Service of the API server does not block an undo, and gets its label back"):
+            undo_delete_services(api, cluster)
+        with trial.check("a Helm release returns with its ClusterRole"):
+            undo_uninstall(api, cluster)
+        with trial.check("kubectl accepts the manifests of an undo"):
+            apply_manifests(api, cluster)
 
 
 def remex(cluster: Cluster, *arguments: str) -> str:
@@ -101,8 +111,8 @@ def read_revision(cluster: Cluster) -> int:
 
 
 def read_uids(api: ControlPlane, *paths: str) -> set[str]:
-    objects = ((path, item["metadata"]) for path in paths for item in api.get(path)["items"])
-    return {f"{path}/{it['name']} {it['uid']}" for path, it in objects if "deletionTimestamp" not in it}
+    items = ((path, item["metadata"]) for path in paths for item in api.get(path)["items"])
+    return {f"{path}/{it['name']} {it['uid']}" for path, it in items if "deletionTimestamp" not in it}
 
 
 def write_encryption_config() -> Path:
@@ -115,14 +125,7 @@ def write_encryption_config() -> Path:
 
 
 def define_widgets(api: ControlPlane) -> None:
-    schema = {"openAPIV3Schema": {"type": "object"}}
-    spec = {
-        "group": "example.com",
-        "scope": "Namespaced",
-        "names": {"plural": "widgets", "kind": "Widget"},
-        "versions": [{"name": "v1", "served": True, "storage": True, "schema": schema}],
-    }
-    api.create(DEFINITIONS, "widgets.example.com", spec=spec)
+    api.call("POST", DEFINITIONS, objects.definition("example.com", "v1"))
     for name in ["one", "two"]:
         wait_for("a widget", partial(api.create, WIDGETS, name, apiVersion="example.com/v1", kind="Widget"))
 
@@ -132,11 +135,11 @@ def describe_workload(name: str, replicas: int) -> dict[str, object]:
     return {"replicas": replicas, "selector": {"matchLabels": {"app": name}}, "template": pod}
 
 
-def fill_shop(api: ControlPlane, objects: int) -> None:
+def fill_shop(api: ControlPlane, count: int) -> None:
     """Creates a namespace with at least this number of objects, of which a fifth are pods."""
     api.create(NAMESPACES, "shop")
     wait_for("the service account", lambda: api.get(f"{SHOP}/serviceaccounts/default"))
-    deployments = objects // 5 // REPLICAS
+    deployments = count // 5 // REPLICAS
     for name in (f"web-{number}" for number in range(deployments)):
         api.create(f"{SHOP_APPS}/deployments", name, spec=describe_workload(name, REPLICAS))
     database = api.create(f"{SHOP_APPS}/statefulsets", "db", spec=describe_workload("db", 1))
@@ -148,7 +151,7 @@ def fill_shop(api: ControlPlane, objects: int) -> None:
     volume = {**access, "capacity": size, "csi": {"driver": "example.com", "volumeHandle": "disk"}}
     api.create("/api/v1/persistentvolumes", "disk", spec=volume)
     api.create(f"{SHOP}/persistentvolumeclaims", "db", spec={**access, "resources": {"requests": size}})
-    names = (f"config-{number}" for number in range(objects - deployments * (REPLICAS + 2)))
+    names = (f"config-{number}" for number in range(count - deployments * (REPLICAS + 2)))
     with ThreadPoolExecutor(8) as pool:
         list(pool.map(partial(api.create, f"{SHOP}/configmaps", data={"text": "x" * 1000}), names))
     wait_for("the pods", lambda: len(api.list_names(f"{SHOP}/pods")) == deployments * REPLICAS + 1)
@@ -203,3 +206,59 @@ def use_shop(api: ControlPlane) -> None:
     api.kubectl("scale", "-n", "shop", "deployment/web-0", f"--replicas={REPLICAS + 1}")
     wait_for("a new pod", lambda: len(api.list_names(f"{SHOP}/pods", labelSelector="app=web-0")) > REPLICAS)
     wait_until_bound(api)
+
+
+def leave_out_dropped_version(api: ControlPlane, cluster: Cluster) -> None:
+    group = "old.example.com"
+    widgets = f"/apis/{group}/v1beta1/namespaces/later/widgets"
+    api.call("POST", DEFINITIONS, objects.definition(group, "v1beta1"))
+    wait_for("a widget", lambda: api.call("POST", widgets, objects.widget(f"{group}/v1beta1", "old")))
+    good = read_revision(cluster)
+    api.call("DELETE", f"{widgets}/old")
+    api.call("DELETE", f"{NAMESPACES}/later/configmaps/later")
+    patch = partial(api.kubectl, "patch", f"crd/widgets.{group}", "--type=merge", "--patch")
+    patch(json.dumps(objects.definition(group, "v1beta1", "v1")))
+    patch(json.dumps({"status": {"storedVersions": ["v1"]}}), "--subresource=status")
+    patch(json.dumps(objects.definition(group, "v1")))
+    result = undo(cluster, "-n", "later", f"--to={good}")
+    expect([it["object"] for it in result["objects"]], ["configmap/later"])
+    expect(any("left out" in it for it in result["warnings"]), True)
+    expect(wait_for("a list of widgets", lambda: api.get(f"/apis/{group}/v1/widgets"))["items"], [])
+
+
+def undo_delete_services(api: ControlPlane, cluster: Cluster) -> None:
+    api.kubectl("label", "service/kubernetes", "team=platform")
+    good = read_revision(cluster)
+    api.kubectl("delete", "services", "--all")
+    wait_for("a new Service", lambda: api.get(f"{CORE}/services/kubernetes"))
+    undo(cluster, "-n", "default", f"--to={good}")
+    expect(api.list_names(f"{CORE}/services"), ["heir", "kubernetes"])
+    expect(api.list_names(f"{CORE}/services", labelSelector="team=platform"), ["kubernetes"])
+
+
+def undo_uninstall(api: ControlPlane, cluster: Cluster) -> None:
+    """Remex cannot read the record of the release, because it is a Secret."""
+    helm = partial(run, tools.HELM, "--kubeconfig=kubeconfig", "--namespace=later")
+    objects.write_chart(Path("chart"), objects.permit_listing_nodes("shop", "later"))
+    helm("install", "shop", "./chart")
+    good = read_revision(cluster)
+    helm("uninstall", "shop")
+    api.create(f"{NAMESPACES}/later/configmaps", "newer")
+    undo(cluster, "-n", "later", "--release=shop", f"--to={good}")
+    wait_for(
+        "the permission", lambda: api.kubectl("get", "nodes", "--as=system:serviceaccount:later:web") == ""
+    )
+    expect(json.loads(helm("status", "shop", "--output=json"))["info"]["status"], "deployed")
+    api.get(f"{NAMESPACES}/later/configmaps/newer")
+
+
+def apply_manifests(api: ControlPlane, cluster: Cluster) -> None:
+    deployments = "/apis/apps/v1/namespaces/later/deployments"
+    spec = api.create(deployments, "web", spec=describe_workload("web", 1))["spec"]
+    good = read_revision(cluster)
+    api.call("DELETE", f"{deployments}/web")
+    manifests = remex(cluster, "kube", "undo", "-n", "later", f"--to={good}", "--manifests")
+    expect(api.list_names(deployments), [])
+    Path("undo.yaml").write_text(manifests)
+    api.kubectl("apply", "--filename=undo.yaml")
+    expect(api.get(f"{deployments}/web")["spec"], spec)

@@ -25,6 +25,7 @@ ETCDCTL = [
     *["etcdctl", "--command-timeout=60s", f"--cacert={PKI}/ca.crt"],
     *[f"--cert={PKI}/healthcheck-client.crt", f"--key={PKI}/healthcheck-client.key"],
 ]
+NODE_ADDRESSES = {"name": "node-cidr-mask-size", "value": "26"}
 # The kubelet delays the restart of a controller that has lost its lease several times.
 SETTLE_SECONDS_MAX = 3 * WAIT_SECONDS_MAX
 
@@ -45,7 +46,8 @@ class KubeadmCluster:
     def first(self) -> Machine:
         return self.machines[0]
 
-    def init(self, machine: Machine) -> None:
+    def init(self, machine: Machine, **settings: object) -> None:
+        """Creates the first control plane. Each setting replaces a field of the ClusterConfiguration."""
         own = {
             "apiVersion": API_VERSION,
             "kind": "InitConfiguration",
@@ -62,9 +64,10 @@ class KubeadmCluster:
             "imageRepository": images.KUBERNETES_REGISTRY,
             "controlPlaneEndpoint": f"{machine.address}:6443",
             "networking": {"podSubnet": "192.0.2.0/24", "serviceSubnet": "203.0.113.0/24"},
-            "controllerManager": {"extraArgs": [{"name": "node-cidr-mask-size", "value": "26"}]},
+            "controllerManager": {"extraArgs": [NODE_ADDRESSES]},
             "dns": {"imageTag": "local"},
             "etcd": {"local": {"imageTag": f"{self.etcd_version}-0"}},
+            **settings,
         }
         config = write_config(machine, own, shared, describe_kubelet(), describe_proxy())
         machine.run("kubeadm", "init", config, "--upload-certs")
@@ -147,16 +150,22 @@ class KubeadmCluster:
 @contextmanager
 def start_cluster(trial: Trial) -> Iterator[KubeadmCluster]:
     """Creates three control planes with the real etcd. With `--keep-after`, the block ends after Ctrl-C."""
+    with open_cluster(trial) as cluster:
+        trial.announce(f"kubeadm init with etcd {cluster.etcd_version}")
+        cluster.init(cluster.site.add_machine())
+        for _ in range(2):
+            trial.announce("kubeadm join")
+            cluster.join(cluster.site.add_machine())
+        cluster.wait_until_ready()
+        yield cluster
+
+
+@contextmanager
+def open_cluster(trial: Trial) -> Iterator[KubeadmCluster]:
+    """Returns a cluster that has no machines yet. With `--keep-after`, the block ends after Ctrl-C."""
     with open_site(trial.store.program, trial.etcd_programs) as site:
         try:
-            cluster = KubeadmCluster(site, trial.etcd_programs)
-            trial.announce(f"kubeadm init with etcd {cluster.etcd_version}")
-            cluster.init(site.add_machine())
-            for _ in range(2):
-                trial.announce("kubeadm join")
-                cluster.join(site.add_machine())
-            cluster.wait_until_ready()
-            yield cluster
+            yield KubeadmCluster(site, trial.etcd_programs)
         except Exception:
             if trial.keep_after:
                 traceback.print_exc()

@@ -62,6 +62,7 @@ const STEPS: &[(&str, Step)] = &[
         acceptance(&["--timed", "--seed", &first_seed()?, "--operations", it.operations])
     }),
     ("kubelet", |_| acceptance(&["kubelet", "--timed"])),
+    ("kubelet-undo", |_| acceptance(&["kubelet-undo", "--timed"])),
     ("frames", |it| {
         test(
             "false frames",

@@ -1,6 +1,7 @@
 //! One attempt of a call at one endpoint: its HTTP request, and the errors of its connection.
 
 use std::io;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -36,7 +37,7 @@ impl Client {
         call: &Call,
         deadline: Instant,
     ) -> Result<Response, Error> {
-        let request = request(&pool.endpoint, call, deadline)?;
+        let request = own_request(pool, call, deadline)?;
         let mut response = self.until(deadline, pool, call, pool.exchange(request)).await?;
         response.outcome_if_invalid = call.outcome_after_sending();
         Ok(response)
@@ -49,7 +50,7 @@ impl Client {
         call: &Call,
         deadline: Instant,
     ) -> Result<ResponseHead, Error> {
-        let begin = pool.begin(request(&pool.endpoint, call, deadline)?);
+        let begin = pool.begin(own_request(pool, call, deadline)?);
         let head = self.until(deadline, pool, call, begin).await?;
         self.check_head(head, pool, call, deadline).await
     }
@@ -146,6 +147,19 @@ fn lost(endpoint: &Endpoint, cause: Cause, outcome: Outcome) -> Error {
         (format!("the response of {endpoint} is not HTTP: {cause}"), Outcome::NotApplied)
     };
     Error::new(Code::CONNECTION_LOST, outcome, detail).hint(PORT_HINT).caused_by(cause)
+}
+
+/// Like [`request`], for a call of this program. The hints for a relayed request are not for its terminal.
+pub(crate) fn own_request(
+    pool: &Pool,
+    call: &Call,
+    deadline: Instant,
+) -> Result<Request<Full<Bytes>>, Error> {
+    let mut request = request(&pool.endpoint, call, deadline)?;
+    if pool.wants_terminal_hints.load(Ordering::Relaxed) {
+        request.headers_mut().insert("remex-hints", http::HeaderValue::from_static("terminal"));
+    }
+    Ok(request)
 }
 
 /// Creates the HTTP request for an attempt that ends at `deadline`.

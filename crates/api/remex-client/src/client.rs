@@ -130,6 +130,14 @@ impl Client {
         }
     }
 
+    /// Asks the nodes for hints that a user of `remex` can follow. It applies to this client and its clones.
+    #[doc(hidden)]
+    pub fn request_terminal_hints(&self) {
+        for pool in &self.shared.pools {
+            pool.wants_terminal_hints.store(true, Ordering::Relaxed);
+        }
+    }
+
     /// Returns the endpoints, starting with the endpoint that gets the next call.
     pub fn endpoints(&self) -> impl Iterator<Item = &Endpoint> {
         self.pools().map(|(_, pool)| &pool.endpoint)

@@ -98,6 +98,10 @@ pub struct HistoryEnd {
     pub detail: String,
     /// The command that keeps more history.
     pub hint: Option<String>,
+    /// The words of `detail` after "because of". Releases before 0.5 do not send it.
+    pub cause: Option<String>,
+    /// The command of `hint` alone. Releases before 0.5 do not send it.
+    pub fix: Option<String>,
 }
 
 /// How one key differs between two sides.

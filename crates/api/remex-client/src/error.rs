@@ -85,6 +85,10 @@ pub struct Error {
     pub status: Option<u16>,
     /// Details of the error.
     pub problem: Box<Problem>,
+    /// See [`Error::is_hint_for_http`].
+    pub(crate) is_hint_for_http: bool,
+    /// For a path that does not exist: the path as the node has received it.
+    pub(crate) path: Option<String>,
     #[source]
     pub(crate) source: Option<Box<dyn std::error::Error + Send + Sync>>,
 }
@@ -130,7 +134,15 @@ impl Error {
     /// Creates an error without an HTTP status.
     pub fn new(code: Code, outcome: Outcome, detail: impl Into<String>) -> Self {
         let problem = Box::new(Problem { detail: detail.into(), ..Problem::default() });
-        Self { code, outcome, status: None, problem, source: None }
+        Self {
+            code,
+            outcome,
+            status: None,
+            problem,
+            is_hint_for_http: false,
+            path: None,
+            source: None,
+        }
     }
 
     /// Creates an error for a request that the client does not send, because it is invalid.
@@ -140,6 +152,7 @@ impl Error {
 
     pub(crate) fn hint(mut self, hint: impl Into<String>) -> Self {
         self.problem.hint = Some(hint.into());
+        self.is_hint_for_http = false;
         self
     }
 
@@ -176,6 +189,12 @@ impl Error {
         self.status.is_some() && self.code != Code::BAD_RESPONSE
     }
 
+    /// Returns whether only a user of the HTTP API can follow the hint. See [`Client::request_terminal_hints`](crate::Client::request_terminal_hints).
+    #[doc(hidden)]
+    pub fn is_hint_for_http(&self) -> bool {
+        self.is_hint_for_http
+    }
+
     /// Returns whether the same request can succeed later.
     #[must_use]
     pub fn is_transient(&self) -> bool {
@@ -202,6 +221,8 @@ pub(crate) struct ProblemBody {
     pub(crate) title: Option<String>,
     pub(crate) detail: Option<String>,
     pub(crate) hint: Option<String>,
+    pub(crate) hint_for: Option<String>,
+    pub(crate) path: Option<String>,
     pub(crate) outcome: Option<String>,
     pub(crate) retryable: Option<bool>,
     pub(crate) request_id: Option<String>,

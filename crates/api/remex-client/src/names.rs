@@ -6,6 +6,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use remex_input::older_servers;
 use tokio::time::Instant;
 
 use crate::pool::Pool;
@@ -95,9 +96,10 @@ impl Client {
 
     async fn keeps_paths(&self, pool: &Pool, deadline: Instant) -> Result<bool, Error> {
         match self.attempt_unchanged(pool, &Call::read(CHECKED_PATH), deadline).await {
-            Err(error) if error.status == Some(404) => {
-                Ok(error.problem.detail.contains(CHECKED_PATH))
-            }
+            Err(error) if error.status == Some(404) => Ok(match &error.path {
+                Some(path) => path == CHECKED_PATH,
+                None => older_servers::names_path(&error.problem.detail, CHECKED_PATH),
+            }),
             result => result.map(|_| false),
         }
     }
@@ -129,7 +131,7 @@ fn is_normalized(path: &str) -> bool {
 }
 
 fn lacks_parameter(error: &Error) -> bool {
-    error.code == "unknown_parameter" && error.problem.detail.contains("`name`")
+    error.code == "unknown_parameter" && older_servers::lacks_name_parameter(&error.problem.detail)
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
@@ -57,6 +58,8 @@ pub(crate) struct Pool {
     addresses: Mutex<Vec<SocketAddr>>,
     /// See [`Client::on_notice`](crate::Client::on_notice).
     pub(crate) show_notice: OnceLock<fn(&str)>,
+    /// See [`Client::request_terminal_hints`](crate::Client::request_terminal_hints).
+    pub(crate) wants_terminal_hints: AtomicBool,
 }
 
 impl Pool {
@@ -68,6 +71,7 @@ impl Pool {
             idle: Mutex::default(),
             addresses: Mutex::default(),
             show_notice: OnceLock::new(),
+            wants_terminal_hints: AtomicBool::new(false),
         }
     }
 

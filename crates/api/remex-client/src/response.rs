@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use http::HeaderMap;
+use remex_input::older_servers;
 use serde::de::DeserializeOwned;
 
 use crate::call::Call;
@@ -94,6 +95,11 @@ pub(crate) fn check_status(call: &Call, response: Response) -> Result<Response, 
     };
     let mut error = Error::new(code, outcome, detail);
     error.status = Some(status);
+    error.is_hint_for_http = match &body.hint_for {
+        Some(reader) => reader == "http",
+        None => body.hint.as_deref().is_some_and(older_servers::is_for_http),
+    };
+    error.path = body.path;
     let problem = &mut *error.problem;
     problem.text = response
         .content_type()

@@ -12,7 +12,7 @@ use sha2::{Digest, Sha256};
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::time::{Instant, timeout};
 
-use crate::attempt::request;
+use crate::attempt::own_request;
 use crate::pool::{Pool, ResponseHead};
 use crate::{Call, Client, Code, Consistency, Error, Options, Outcome};
 
@@ -76,7 +76,7 @@ impl Client {
         deadline: Instant,
     ) -> Result<Snapshot, Error> {
         let Options { timeout: usual_timeout, connect_timeout, .. } = *self.options();
-        let begin = pool.begin(request(&pool.endpoint, call, deadline)?);
+        let begin = pool.begin(own_request(pool, call, deadline)?);
         let mut begin = pin!(self.until(deadline, pool, call, begin));
         let head = loop {
             if let Ok(head) = timeout(usual_timeout, &mut begin).await {

@@ -2,6 +2,7 @@
 
 use std::time::Instant;
 
+use remex_input::hint::for_http;
 use remex_model::{Admin, Error, ErrorCode, MemberRequest, MemberView};
 use remex_ops::Call;
 
@@ -27,9 +28,9 @@ pub async fn within<T>(
     remex_ops::within(deadline, call, || {
         Error::new(ErrorCode::Timeout, "the node did not complete the change in time")
             .effect_unknown()
-            .hint(
+            .hint(for_http(
                 "the change may still be made: check GET /v1/cluster before you repeat the request",
-            )
+            ))
     })
     .await
 }

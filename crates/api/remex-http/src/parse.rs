@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use bytes::Bytes;
 use percent_encoding::percent_decode_str;
 use remex_input::address::{Address, Scheme};
+use remex_input::hint::for_http;
 use remex_input::text;
 use remex_model::{Error, ErrorCode};
 
@@ -44,7 +45,7 @@ pub fn key_text(key: &[u8]) -> Result<&str, Error> {
     let text = std::str::from_utf8(key).map_err(|error| {
         let detail =
             format!("the key is not UTF-8: invalid byte at offset {}", error.valid_up_to());
-        Error::new(ErrorCode::InvalidKey, detail).hint("use UTF-8 text, percent-encoded")
+        Error::new(ErrorCode::InvalidKey, detail).hint(for_http("use UTF-8 text, percent-encoded"))
     })?;
     // Fast check for printable ASCII, which most keys are.
     if key.iter().all(|byte| (0x20..0x7f).contains(byte)) {

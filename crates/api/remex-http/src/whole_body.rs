@@ -2,6 +2,7 @@
 
 use http::header::{CONTENT_ENCODING, CONTENT_RANGE, TRANSFER_ENCODING};
 use http::{HeaderMap, HeaderName};
+use remex_input::hint::for_http;
 use remex_model::{Error, ErrorCode};
 
 /// Checks the headers of a request whose body the handler uses.
@@ -41,5 +42,5 @@ fn unsupported(coding: &[u8], header: &str) -> Error {
     let coding = String::from_utf8_lossy(coding);
     let detail = format!("the request body has the unsupported encoding `{coding}`");
     Error::new(ErrorCode::UnsupportedMediaType, detail)
-        .hint(format!("send the body without a {header}"))
+        .hint(for_http(format!("send the body without a {header}")))
 }

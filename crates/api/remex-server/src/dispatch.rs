@@ -102,6 +102,8 @@ impl Dispatch {
         if mounted.conventions().is_for_programs_only() {
             connection.keep_open();
         }
+        let reader = mounted.conventions().reader(&head.headers);
+        let _entered = reader.enter();
         let exchange = Exchange::new(&self.server, mounted, arrival, &head);
         let is_open = self.public_paths.is_some() || self.open_path == Some(head.uri.path());
         let class = Class { is_public: class.is_public || is_open, ..class };
@@ -115,7 +117,7 @@ impl Dispatch {
             Err(error) => Box::pin(ready(self.conventions(protocol).refuse(error))),
         };
         let uses_queue = class.uses_queue;
-        handler.map(move |response| {
+        let responding = handler.map(move |response| {
             drop(head_memory);
             let conventions = self.conventions(protocol);
             if uses_queue && let Some(pause) = conventions.retry_pause(&response) {
@@ -123,7 +125,8 @@ impl Dispatch {
             }
             drop(in_progress);
             Ok(exchange.finish(&self.server, conventions, response))
-        })
+        });
+        reader.scope(responding)
     }
 
     fn conventions(&self, protocol: usize) -> &dyn Conventions {

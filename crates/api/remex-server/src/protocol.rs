@@ -9,6 +9,7 @@ use axum::Router;
 use axum::response::Response;
 use http::request::Parts;
 use http::{HeaderMap, StatusCode};
+use remex_input::hint::Reader;
 use remex_model::{Error, ErrorCode, Key, Limits, Metric};
 use remex_ops::Call;
 
@@ -84,6 +85,11 @@ pub trait Conventions: Send + Sync {
     /// # Errors
     /// The server refuses the request with the error.
     fn timeout(&self, headers: &HeaderMap) -> Result<Option<Duration>, Error>;
+
+    /// Returns who reads the hints in the errors of a request.
+    fn reader(&self, _headers: &HeaderMap) -> Reader {
+        Reader::Program
+    }
 
     /// Returns the response to a request that the server refuses before its handler runs.
     fn refuse(&self, error: Error) -> Response;

@@ -190,7 +190,10 @@ impl<'a> Session<'a> {
 }
 
 fn new_client(endpoints: Vec<Endpoint>, options: Options) -> Result<Client, Error> {
-    Client::new(endpoints, options).inspect(|client| client.on_notice(show_notice))
+    let client = Client::new(endpoints, options)?;
+    client.on_notice(show_notice);
+    client.request_terminal_hints();
+    Ok(client)
 }
 
 /// Prints a notice even with `--quiet`, because it reports a change that cannot be undone.
@@ -233,7 +236,9 @@ pub(crate) async fn peer_address(
     endpoint: &Endpoint,
     timeout: Duration,
 ) -> Result<String, Failure> {
-    let node = Client::for_node(endpoint.clone(), timeout).node().await?;
+    let client = Client::for_node(endpoint.clone(), timeout);
+    client.request_terminal_hints();
+    let node = client.node().await?;
     if node.peer_address.is_empty() {
         let message = format!("the node at {endpoint} did not report its peer address");
         return Err(Failure::new(Exit::Failure, message)

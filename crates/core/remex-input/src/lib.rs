@@ -10,14 +10,16 @@
 
 pub mod address;
 mod date;
+pub mod hint;
 pub mod lookup;
 pub mod moment;
 mod number;
+pub mod older_servers;
 pub mod open_files;
-pub mod option_names;
 pub mod path;
 pub mod shell;
 pub mod size;
 pub mod text;
 pub mod time;
+pub mod unix_time;
 pub mod variable;

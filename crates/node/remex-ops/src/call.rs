@@ -6,6 +6,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use remex_input::hint::Hint::IdempotencyKey;
+use remex_input::hint::for_http;
 use remex_model::auth::Verb;
 use remex_model::{
     Caller, ClusterSettings, Command, Consistency, Context, Error, ErrorCode, ExtendedCommand,
@@ -378,18 +380,18 @@ impl Call {
     }
 
     pub(crate) fn late_write(&self) -> Error {
-        self.late().effect_unknown().hint(
-            "the write may still be applied: read the key, or retry with the same idempotency key",
-        )
+        self.late().effect_unknown().hint(for_http(format!(
+            "the write may still be applied: read the key, or retry with the same {IdempotencyKey}"
+        )))
     }
 }
 
 fn late_range_delete(limit: Duration) -> Error {
     let ms = limit.as_millis();
     let detail = format!("the delete did not end within {ms} ms; some keys may remain");
-    Error::new(ErrorCode::Timeout, detail)
-        .effect_unknown()
-        .hint("repeat the delete with the same idempotency key to delete the other keys")
+    Error::new(ErrorCode::Timeout, detail).effect_unknown().hint(for_http(format!(
+        "repeat the delete with the same {IdempotencyKey} to delete the other keys"
+    )))
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! Runs long computations for requests, such as comparisons and searches of values.
 
+use remex_input::hint::Reader;
 use remex_model::{Error, ErrorCode};
 use tokio::sync::Semaphore;
 
@@ -17,7 +18,9 @@ pub async fn compute<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Error> {
     let permit = COMPUTATIONS.acquire().await;
+    let reader = Reader::current();
     let running = tokio::task::spawn_blocking(move || {
+        let _entered = reader.enter();
         // The thread keeps the permit even if the caller no longer waits.
         let _permit = permit;
         work()

@@ -3,17 +3,13 @@
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use jiff::Timestamp;
+use remex_input::unix_time::UnixTime;
 use remex_model::{Consistency, Error, ErrorCode, KeyRange, Moment, Revision};
 
 use crate::Call;
 
 /// The clock of a client may be this far ahead of the cluster.
 const CLOCK_DIFFERENCE_MAX: Duration = Duration::from_secs(60);
-
-/// A client that follows the history may ask for a revision that is this far ahead of the node.
-const REVISIONS_AHEAD_MAX: u64 = 1_000_000;
-
-const YEAR_S: u64 = 365 * 86_400;
 
 /// Like [`Call::resolve`], but fails for a time in the future, and for a Unix time in place of a revision.
 pub(crate) async fn resolve_past(
@@ -30,10 +26,10 @@ pub(crate) async fn resolve_past(
         Err(Error::new(ErrorCode::FutureRevision, detail).hint(hint).at_revision(newest))
     };
     if let Moment::Revision(number) = moment
-        && let Some(time) = format_unix_time(number, now)
+        && let Some(time) = UnixTime::recognize(number, now)
     {
         let newest = call.resolve(range, Moment::Time(Timestamp::MAX.into()), consistency).await?;
-        if number.saturating_sub(newest.get()) > REVISIONS_AHEAD_MAX {
+        if time.is_no_revision(newest.get()) {
             let detail = format!("{number} was read as a revision, but the newest one is {newest}");
             return refuse(detail, format!("for a Unix time, write {time}"), newest);
         }
@@ -44,15 +40,4 @@ pub(crate) async fn resolve_past(
     let clock = Timestamp::try_from(now).unwrap_or(Timestamp::MAX);
     let detail = format!("{moment} is in the future: the clock of the cluster shows {clock:.0}");
     refuse(detail, "use an earlier time, or write now".to_owned(), revision)
-}
-
-/// Returns how to write a number as a time, if it looks like recent seconds or milliseconds since 1970.
-fn format_unix_time(number: u64, now: SystemTime) -> Option<String> {
-    let now_s = now.duration_since(UNIX_EPOCH).ok()?.as_secs();
-    let recent = now_s.saturating_sub(10 * YEAR_S)..now_s + YEAR_S;
-    if recent.contains(&number) {
-        return Some(format!("@{number}"));
-    }
-    let (seconds, ms) = (number / 1000, number % 1000);
-    recent.contains(&seconds).then(|| format!("@{seconds}.{ms:03}"))
 }

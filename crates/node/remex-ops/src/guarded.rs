@@ -1,6 +1,8 @@
 //! Writes that are computed from a range of keys, and fail if that range has changed.
 
 use bytes::Bytes;
+use remex_input::hint::Hint::IdempotencyKey;
+use remex_input::hint::for_http;
 use remex_model::auth::Verb;
 use remex_model::{
     Consistency, Error, ErrorCode, ExtendedCommand, Guard, Key, KeyRange, Outcome, RequestKey,
@@ -38,9 +40,9 @@ impl Request {
         {
             Outcome::KeyReused { .. } => {
                 let detail = "the idempotency key was already used for another request";
-                Err(Error::new(ErrorCode::Conflict, detail).hint(
-                    "use a new idempotency key for each write, and the same one for its retries",
-                ))
+                Err(Error::new(ErrorCode::Conflict, detail).hint(for_http(format!(
+                    "use a new {IdempotencyKey} for each write, and the same one for its retries"
+                ))))
             }
             outcome => Call::written(outcome),
         }

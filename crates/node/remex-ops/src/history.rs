@@ -124,6 +124,21 @@ pub struct Advice {
     pub detail: String,
     /// The command that keeps more history. `None` if no setting has ended the history.
     pub hint: Option<String>,
+    /// The words of `detail` after "because of". `None` if no setting has ended the history.
+    pub cause: Option<String>,
+    /// The command of `hint` alone.
+    pub fix: Option<String>,
+}
+
+impl Advice {
+    fn with_cause(start: &str, cause: String, fix: Option<String>) -> Self {
+        Self {
+            detail: format!("{start}, because of {cause}"),
+            hint: fix.as_ref().map(|fix| format!("to keep more from now on: {fix}")),
+            cause: Some(cause),
+            fix,
+        }
+    }
 }
 
 /// Describes the end of a history. The hint doubles the setting that has ended it.
@@ -132,7 +147,8 @@ pub async fn advise(call: &Call, end: &HistoryEnd) -> Advice {
     let setting = end.setting.and_then(|name| SettingId::from_name(name).ok());
     let Some(setting) = setting.filter(|_| !end.is_forgotten) else {
         let erased = format!("an admin has erased values from before revision {}", end.revision);
-        return Advice { detail: if end.is_forgotten { erased } else { start }, hint: None };
+        let detail = if end.is_forgotten { erased } else { start };
+        return Advice { detail, hint: None, cause: None, fix: None };
     };
     let prefix = end.prefix.as_ref().map(|prefix| prefix.bytes().clone()).unwrap_or_default();
     let context = call.context().with(Consistency::Stale);
@@ -142,8 +158,7 @@ pub async fn advise(call: &Call, end: &HistoryEnd) -> Advice {
         settings.map(|all| all.stored(setting, &prefix).unwrap_or(unset(all.value(setting))));
     let (name, unit) = (setting.name(), setting.unit());
     if value.is_some_and(|value| was_raised(setting, value, end, call.service().log_time())) {
-        let detail = format!("{start}, because of an earlier value of the setting {name}");
-        return Advice { detail, hint: None };
+        return Advice::with_cause(&start, format!("an earlier value of the setting {name}"), None);
     }
     let limit = value.map_or(String::new(), |value| format!(" = {}", unit.describe(value)));
     let more = match value {
@@ -156,10 +171,17 @@ pub async fn advise(call: &Call, end: &HistoryEnd) -> Advice {
         true => Default::default(),
         false => (format!(" for the prefix '{prefix}'"), format!(" --prefix '{prefix}'")),
     };
-    Advice {
-        detail: format!("{start}, because of the setting {name}{limit}{scope}"),
-        hint: Some(format!("to keep more from now on: remex settings {name} {more}{option}")),
-    }
+    let fix = format!("remex settings {name} {more}{option}");
+    Advice::with_cause(&start, format!("the setting {name}{limit}{scope}"), Some(fix))
+}
+
+/// Returns the end of a hint, with the setting that keeps more history. It is empty if no setting has ended the history.
+pub fn retention_hint(end: &HistoryEnd) -> String {
+    let Some(setting) = end.setting else { return String::new() };
+    let keys = end.prefix.as_ref().map_or_else(String::new, |prefix| {
+        format!(" for the prefix `{}`", String::from_utf8_lossy(prefix.as_bytes()))
+    });
+    format!("; to keep more history from now on, raise the setting {setting}{keys}")
 }
 
 /// Returns whether the current value of a setting would have kept more than this history.

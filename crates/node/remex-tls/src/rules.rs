@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use remex_input::hint::NodeOption::PeerAdvertise;
 use rustls::pki_types::CertificateDer;
 
 use crate::certificate::is_valid_for;
@@ -55,8 +56,9 @@ impl Rules {
                  add --shared-cert"
             ))),
             Self::Shared { host } if !is_valid_for(der, host) => Err(Error::new(format!(
-                "{file} is not valid for {host}, the host of this node in --peer-advertise, but for [{}]; issue it \
-                 again with the hosts of all nodes, or with a wildcard for them",
+                "{file} is not valid for {host}, the host of this node in {PeerAdvertise}, but \
+                 for [{}]; issue it again with the hosts of all nodes, or with a wildcard for \
+                 them",
                 subject.hosts.join(", ")
             ))),
             Self::Own | Self::Shared { .. } | Self::Foreign(_) => Ok(()),

@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use remex_input::hint::NodeOption::{DataDir, PeerListen};
 use remex_input::lookup::Inaccessible;
 use thiserror::Error;
 
@@ -22,7 +23,7 @@ pub enum OpenError {
     },
     /// Another running process has locked the data directory.
     #[error("the data directory {} is in use by another process ({holder}); stop that \
-        process first, or choose another directory with --data-dir", path.display())]
+     process first, or choose another directory with {DataDir}", path.display())]
     Locked {
         /// The directory.
         path: PathBuf,
@@ -34,7 +35,7 @@ pub enum OpenError {
     Identity(String),
     /// The node cannot listen for peers.
     #[error(
-        "cannot listen for peers on {address}: {source}; choose another address with --peer-listen"
+        "cannot listen for peers on {address}: {source}; choose another address with {PeerListen}"
     )]
     Listen {
         /// The address.
@@ -70,7 +71,7 @@ fn describe_unusable(path: &Path, source: &std::io::Error) -> String {
     }
     format!(
         "cannot use the data directory {}: {source}; check its owner and permissions, and the \
-         path in --data-dir",
+         path in {DataDir}",
         path.display()
     )
 }

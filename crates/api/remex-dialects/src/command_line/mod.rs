@@ -9,13 +9,14 @@
 pub(crate) mod address;
 pub(crate) mod go_flags;
 mod machine;
+mod option_names;
 mod plan;
 
 #[cfg(test)]
 pub(crate) use machine::FakeMachine;
 pub use machine::Machine;
+pub use option_names::OptionNames;
 pub use plan::{JoinRequest, Plan, RunMode};
-pub use remex_input::option_names::OptionNames;
 
 /// The command line of another store, which `remex as` accepts.
 #[derive(Debug)]
@@ -26,7 +27,7 @@ pub struct CommandLine {
     pub plan: fn(&[String], &dyn Machine) -> Result<Plan, UsageError>,
     /// Returns whether this command line has an option with this name.
     pub has_option: fn(&str) -> bool,
-    /// Options of `remex serve`, each with the option of the other store that replaces it in messages.
+    /// Always empty, because a node names the options of its command line when it creates a message.
     pub option_names: OptionNames,
     /// Whether keys and values have at most 128 characters and 16 KiB. Otherwise they have the highest allowed
     /// limits.

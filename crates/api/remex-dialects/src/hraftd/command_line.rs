@@ -26,21 +26,7 @@ pub(crate) const COMMAND_LINE: CommandLine = CommandLine {
     help: || PROGRAM.help(),
     plan,
     has_option: |name| PROGRAM.has(name),
-    option_names: OptionNames::new(&[
-        (
-            "an empty --data-dir and --join, or start it with --wait and add it as a new member",
-            "-join and the -haddr of a member",
-        ),
-        ("add --join with the peer address of a member", "add -join with the -haddr of a member"),
-        ("add --join HOST:PORT", "leave the token out, and use --tls DIR"),
-        ("--name", "-id"),
-        ("--data-dir", "<raft-data-path>"),
-        ("--listen", "-raddr"),
-        ("--dialect hraftd=ADDR", "-haddr"),
-        ("--dialect hraftd", "-haddr"),
-        ("--join", "-join"),
-        ("--wait", "-join"),
-    ]),
+    option_names: OptionNames::new(&[]),
     has_limits: false,
 };
 

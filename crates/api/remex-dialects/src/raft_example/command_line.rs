@@ -28,12 +28,7 @@ pub(crate) const COMMAND_LINE: CommandLine = CommandLine {
     help: || HELP.to_owned(),
     plan,
     has_option: |name| OPTIONS.iter().any(|option| option.strip_prefix("--") == Some(name)),
-    option_names: OptionNames::new(&[
-        ("--name", "--node-id"),
-        ("--listen", "--raft-port"),
-        ("--dialect raft-example=ADDR", "--http-port"),
-        ("--dialect raft-example", "--http-port"),
-    ]),
+    option_names: OptionNames::new(&[]),
     has_limits: false,
 };
 

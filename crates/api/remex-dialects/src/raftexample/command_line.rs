@@ -21,29 +21,7 @@ pub(crate) const COMMAND_LINE: CommandLine = CommandLine {
     help: || PROGRAM.help(),
     plan,
     has_option: |name| PROGRAM.has(name),
-    option_names: OptionNames::new(&[
-        (
-            "an empty --data-dir and --join, or start it with --wait and add it as a new member",
-            "--join and add it as a new member",
-        ),
-        ("an empty --data-dir", "empty directories raftexample-ID and raftexample-ID-snap"),
-        (
-            "add --join with the peer address of a member",
-            "add --join and let a member add the node",
-        ),
-        ("add --join HOST:PORT", "leave the token out, and use --tls DIR"),
-        (
-            "the address of --peer-listen, or write http:// in front of it",
-            "the URL of that node in its own --cluster",
-        ),
-        ("Omit --snapshot-dir, or move", "Move"),
-        ("--join list", "--cluster list"),
-        ("--name", "--id"),
-        ("--listen", "--cluster"),
-        ("--dialect raftexample=ADDR", "--port"),
-        ("--dialect raftexample", "--port"),
-        ("--wait", "--join"),
-    ]),
+    option_names: OptionNames::new(&[]),
     has_limits: false,
 };
 

@@ -43,21 +43,7 @@ pub(crate) const COMMAND_LINE: CommandLine = CommandLine {
     help: || HELP.to_owned(),
     plan,
     has_option: |name| long_name(name).is_some(),
-    option_names: OptionNames::new(&[
-        (
-            "an empty --data-dir and --join, or start it with --wait and add it as a new member",
-            "an empty --DataPath, and invite it",
-        ),
-        ("--data-dir and --wait", "--DataPath, without --Bootstrap"),
-        (
-            "add --join with the peer address of a member",
-            "leave --Bootstrap out and invite the node",
-        ),
-        ("add --join HOST:PORT", "leave the token out, and use --tls DIR"),
-        ("--name", "--Name"),
-        ("--data-dir", "--DataPath"),
-        ("--listen", "--port"),
-    ]),
+    option_names: OptionNames::new(&[]),
     has_limits: true,
 };
 

@@ -64,7 +64,7 @@ export function connect(isWanted) {
 function apply(event) {
   if (event.type === 'cluster') {
     if (live.cluster) live.happenings = [...compare(live.cluster, event), ...live.happenings].slice(0, HAPPENINGS_MAX);
-    live.cluster = { ...event, summary: event.summary.replace(/^LOST: /, '') };
+    live.cluster = event;
     live.isLost = false;
   } else if (event.type === 'samples') {
     live.samples = event.items;

@@ -72,7 +72,7 @@
 /**
  * @typedef {object} Cluster
  * @property {string} node
- * @property {string} summary
+ * @property {string} description
  * @property {number} term
  * @property {string | null} leader
  * @property {{voters: number, reachable: number, needed: number, margin: number | null}} quorum

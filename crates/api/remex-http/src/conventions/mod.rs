@@ -3,6 +3,7 @@
 //! - The token is in the header `Authorization: Bearer`, or in `Remex-Token` if a proxy needs that header.
 //! - A client with a short timeout sends the header `Remex-Timeout-Ms`. The node then responds earlier, so that the
 //!   client learns why the request failed and whether a write was applied.
+//! - With the header `Remex-Hints: terminal`, the field `hint_for` of an error says whether a user of `remex` can follow its hint.
 //! - An error is a `problem`, unless its handler has another format: see `final_response`.
 //! - A browser must not guess the type of a response, and a cache must not reuse a response without asking the node.
 
@@ -15,6 +16,7 @@ use std::time::Duration;
 use axum::response::{IntoResponse, Response};
 use http::header::{ALLOW, CACHE_CONTROL, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS};
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
+use remex_input::hint::{Reader, for_http};
 use remex_model::{Error, ErrorCode, Retry, units};
 use remex_server::{Conventions, bearer_token};
 
@@ -26,6 +28,7 @@ pub use problem::retry_after;
 pub(crate) use problem::{CheckBody, Problem, entity_tag, retry_pause_ms};
 
 const TIMEOUT: HeaderName = HeaderName::from_static("remex-timeout-ms");
+const HINTS: HeaderName = HeaderName::from_static("remex-hints");
 const TOKEN: HeaderName = HeaderName::from_static("remex-token");
 const NO_SNIFF: HeaderValue = HeaderValue::from_static("nosniff");
 const NO_CACHE: HeaderValue = HeaderValue::from_static("no-cache");
@@ -44,9 +47,16 @@ impl Conventions for NativeConventions {
         let with_unit = || u32::try_from(units::duration(text).ok()?.as_millis()).ok();
         let ms = text.parse().ok().or_else(with_unit).ok_or_else(|| {
             Error::new(ErrorCode::BadRequest, "the header `Remex-Timeout-Ms` is not a number")
-                .hint("send the timeout in milliseconds, as in `Remex-Timeout-Ms: 2000`")
+                .hint(for_http("send the timeout in milliseconds, as in `Remex-Timeout-Ms: 2000`"))
         })?;
         Ok(Some(Duration::from_millis(ms.into())))
+    }
+
+    fn reader(&self, headers: &HeaderMap) -> Reader {
+        match headers.get(HINTS) {
+            Some(reader) if reader == "terminal" => Reader::Terminal,
+            Some(_) | None => Reader::Http,
+        }
     }
 
     fn refuse(&self, error: Error) -> Response {

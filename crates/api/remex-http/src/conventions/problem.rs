@@ -4,6 +4,8 @@ use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use http::header::{ALLOW, CONTENT_LENGTH, CONTENT_TYPE, ETAG, RETRY_AFTER};
 use http::{HeaderName, HeaderValue, StatusCode};
+use remex_input::hint::Hint::EmptyData;
+use remex_input::hint::{Reader, for_http};
 use remex_model::{Effect, Error, ErrorCode, HealthCheck, Reason, Retry, Revision};
 use serde::Serialize;
 
@@ -26,6 +28,7 @@ struct Parts {
     allow: Option<HeaderValue>,
     store_revision: Option<Revision>,
     checks: Vec<HealthCheck>,
+    path: Option<String>,
 }
 
 impl Problem {
@@ -37,6 +40,7 @@ impl Problem {
             allow: None,
             store_revision: None,
             checks: Vec::new(),
+            path: None,
         };
         Self(Box::new(parts))
     }
@@ -80,6 +84,12 @@ impl Problem {
         self
     }
 
+    /// Adds the path of the request to the body of the response, so that a client sees whether a proxy has changed it.
+    pub(crate) fn path(mut self, path: &str) -> Self {
+        self.0.path = Some(path.to_owned());
+        self
+    }
+
     pub(crate) fn error(&self) -> &Error {
         &self.0.error
     }
@@ -90,16 +100,18 @@ impl Problem {
 
     /// Writes the body of the response.
     pub(crate) fn write_body(&self, response: &mut Response, request_id: &str, node: &str) {
-        let Parts { status, error, reason, checks, .. } = &*self.0;
+        let Parts { status, error, reason, checks, path, .. } = &*self.0;
         let code = reason.map_or(error.code.as_str(), Reason::as_str);
         let revision = error.revision.map(Revision::get);
+        let (hint, hint_for) = choose_hint(error);
         let body = ProblemBody {
             kind: format_args!("/docs/errors/{code}"),
             title: reason.map_or(error.code.title(), Reason::title),
             status: status.as_u16(),
             code,
             detail: &error.detail,
-            hint: error.hint.as_deref().unwrap_or_else(|| default_hint(error.code)),
+            hint: &hint,
+            hint_for,
             outcome: match error.effect {
                 Effect::None => "not_applied",
                 Effect::Unknown => "unknown",
@@ -110,6 +122,7 @@ impl Problem {
             oldest_revision: revision.filter(|_| error.code == ErrorCode::Compacted),
             revision: revision.filter(|_| has_key_revision(error.code)),
             checks: checks.iter().map(CheckBody::from).collect(),
+            path: path.as_deref(),
             request_id,
             node,
         };
@@ -182,73 +195,88 @@ pub(crate) fn retry_pause_ms(error: &Error) -> u64 {
     }
 }
 
-fn default_hint(code: ErrorCode) -> &'static str {
+/// Returns the hint of an error, and for a terminal also the value of the field `hint_for`.
+fn choose_hint(error: &Error) -> (String, Option<&'static str>) {
+    let is_terminal = Reader::current() == Reader::Terminal;
+    let hint = error.hint.clone().unwrap_or_else(|| default_hint(error.code));
+    if !hint.is_empty() {
+        return (hint, is_terminal.then_some("terminal"));
+    }
+    // The advice has no words for a terminal, but every problem has a hint.
+    let _entered = Reader::Http.enter();
+    (default_hint(error.code), is_terminal.then_some("http"))
+}
+
+fn default_hint(code: ErrorCode) -> String {
+    use ErrorCode as Code;
     match code {
-        ErrorCode::BadRequest | ErrorCode::UnknownParameter => {
+        Code::BadRequest | Code::UnknownParameter => for_http(
             "for a list of all paths, send GET /; docs/reference/http-api.md describes the \
-             parameters"
+             parameters",
+        ),
+        Code::InvalidKey | Code::KeyTooLong => for_http(
+            "use printable characters, percent-encoded, and at most as many as the setting max-key-chars allows",
+        ),
+        Code::InvalidJson => for_http("check the body with a JSON parser, for example: jq . FILE"),
+        Code::Unauthenticated => for_http(
+            "send the header `Authorization: Bearer TOKEN`; POST /v1/auth/login returns a token",
+        ),
+        Code::Denied => for_http("the field `detail` has the reason"),
+        Code::KeyNotFound => for_http("list the keys: GET /v1/kv?prefix="),
+        Code::Compacted => {
+            for_http("read the newest revision, or a revision of at least `oldest_revision`")
         }
-        ErrorCode::InvalidKey | ErrorCode::KeyTooLong => {
-            "use printable characters, percent-encoded, and at most as many as the setting max-key-chars allows"
+        Code::FutureRevision => for_http(
+            "omit `rev` to read the newest revision, or wait for a revision with `min_revision`",
+        ),
+        Code::RevisionMismatch | Code::AlreadyExists => {
+            "read the key, then repeat the write with its current revision".to_owned()
         }
-        ErrorCode::InvalidJson => "check the body with a JSON parser, for example: jq . FILE",
-        ErrorCode::Unauthenticated => {
-            "send the header `Authorization: Bearer TOKEN`; POST /v1/auth/login returns a token"
+        Code::Conflict => "read the current state before you repeat the request".to_owned(),
+        Code::Refused => for_http("upgrade this node; the field `detail` has the reason"),
+        Code::LeaseNotFound => for_http("list the leases: GET /v1/leases"),
+        Code::RequestTooOld => for_http("open a new session: POST /v1/sessions"),
+        Code::LockHeld => "wait for the lock with the field `wait` of the request".to_owned(),
+        Code::MemberNotFound => for_http("list the members: GET /v1/cluster/members"),
+        Code::MemberExists => {
+            for_http("list the members: GET /v1/cluster/members; remove the existing member first")
         }
-        ErrorCode::Denied => "the field `detail` has the reason",
-        ErrorCode::KeyNotFound => "list the keys: GET /v1/kv?prefix=",
-        ErrorCode::Compacted => {
-            "read the newest revision, or a revision of at least `oldest_revision`"
+        Code::OtherCluster => {
+            format!("if the data of the node is no longer needed, start the node with {EmptyData}")
         }
-        ErrorCode::FutureRevision => {
-            "omit `rev` to read the newest revision, or wait for a revision with `min_revision`"
+        Code::ChangeInProgress => {
+            for_http("repeat the request when `changing` in GET /v1/cluster is false")
         }
-        ErrorCode::RevisionMismatch | ErrorCode::AlreadyExists => {
-            "read the key, then repeat the write with its current revision"
+        Code::WouldLoseQuorum => {
+            for_http("start the unreachable members, or repeat the request with force=true")
         }
-        ErrorCode::Conflict => "read the current state before you repeat the request",
-        ErrorCode::Refused => "upgrade this node; the field `detail` has the reason",
-        ErrorCode::LeaseNotFound => "list the leases: GET /v1/leases",
-        ErrorCode::RequestTooOld => "open a new session: POST /v1/sessions",
-        ErrorCode::LockHeld => "wait for the lock with the field `wait` of the request",
-        ErrorCode::MemberNotFound => "list the members: GET /v1/cluster/members",
-        ErrorCode::MemberExists => {
-            "list the members: GET /v1/cluster/members; remove the existing member first"
+        Code::ValueTooLarge => {
+            "store a smaller value, or raise the cluster setting max-value-bytes".to_owned()
         }
-        ErrorCode::OtherCluster => {
-            "if the data of the node is no longer needed, start the node with an empty --data-dir"
+        Code::RequestTooLarge => {
+            "split the request, or raise the cluster setting max-request-bytes".to_owned()
         }
-        ErrorCode::ChangeInProgress => {
-            "repeat the request when `changing` in GET /v1/cluster is false"
+        Code::UnsupportedMediaType => {
+            for_http("send the request body as JSON or as bytes, without compression")
         }
-        ErrorCode::WouldLoseQuorum => {
-            "start the unreachable members, or repeat the request with force=true"
+        Code::NotFound => for_http("for a list of all paths, send GET /"),
+        Code::MethodNotAllowed => for_http("the header `Allow` lists the supported methods"),
+        Code::Overloaded => {
+            for_http("retry after the time in `Retry-After`, and send fewer requests at a time")
         }
-        ErrorCode::ValueTooLarge => {
-            "store a smaller value, or raise the cluster setting max-value-bytes"
+        Code::NoLeader => {
+            for_http("retry after the time in `Retry-After`; to see the reason, run: remex status")
         }
-        ErrorCode::RequestTooLarge => {
-            "split the request, or raise the cluster setting max-request-bytes"
+        Code::NotReady => for_http("use another node; GET /readyz?verbose shows the failed checks"),
+        Code::Draining => "use another node, because this node is shutting down".to_owned(),
+        Code::Timeout => for_http("if `outcome` is `unknown`, read the key before you retry"),
+        Code::QuotaExceeded | Code::RateLimited => {
+            for_http("root can list the quotas: GET /v1/quotas")
         }
-        ErrorCode::UnsupportedMediaType => {
-            "send the request body as JSON or as bytes, without compression"
+        Code::NoSpace => "free disk space on the nodes, or delete keys".to_owned(),
+        Code::Internal => {
+            for_http("report this bug with the log lines that have this `request_id`")
         }
-        ErrorCode::NotFound => "for a list of all paths, send GET /",
-        ErrorCode::MethodNotAllowed => "the header `Allow` lists the supported methods",
-        ErrorCode::Overloaded => {
-            "retry after the time in `Retry-After`, and send fewer requests at a time"
-        }
-        ErrorCode::NoLeader => {
-            "retry after the time in `Retry-After`; to see the reason, run: remex status"
-        }
-        ErrorCode::NotReady => "use another node; GET /readyz?verbose shows the failed checks",
-        ErrorCode::Draining => "use another node, because this node is shutting down",
-        ErrorCode::Timeout => "if `outcome` is `unknown`, read the key before you retry",
-        ErrorCode::QuotaExceeded | ErrorCode::RateLimited => {
-            "root can list the quotas: GET /v1/quotas"
-        }
-        ErrorCode::NoSpace => "free disk space on the nodes, or delete keys",
-        ErrorCode::Internal => "report this bug with the log lines that have this `request_id`",
     }
 }
 
@@ -277,6 +305,9 @@ pub(crate) struct ProblemBody<'a> {
     code: &'a str,
     detail: &'a str,
     hint: &'a str,
+    /// Only after the header `Remex-Hints: terminal`. It is `terminal` if a user of `remex` can follow the hint, or else `http`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    hint_for: Option<&'static str>,
     /// `not_applied`, or `unknown` if a write may have been applied.
     outcome: &'static str,
     /// Whether the same request can succeed later.
@@ -287,6 +318,9 @@ pub(crate) struct ProblemBody<'a> {
     revision: Option<u64>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     checks: Vec<CheckBody<'a>>,
+    /// For a path that does not exist: the path as the node has received it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    path: Option<&'a str>,
     request_id: &'a str,
     node: &'a str,
 }

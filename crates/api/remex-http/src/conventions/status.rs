@@ -30,9 +30,7 @@ fn status(code: ErrorCode) -> StatusCode {
 }
 
 impl From<Error> for Problem {
-    fn from(mut error: Error) -> Self {
-        // The operations below the API do not know the name of the header.
-        error.hint = error.hint.map(|hint| hint.replace("idempotency key", "Idempotency-Key"));
+    fn from(error: Error) -> Self {
         Problem::new(status(error.code), error)
     }
 }

@@ -2,6 +2,7 @@
 #![warn(clippy::wildcard_enum_match_arm, clippy::indexing_slicing)]
 
 use bytes::Bytes;
+use remex_input::hint::for_http;
 use remex_input::text;
 use remex_model::{
     Condition, Consistency, Error, ErrorCode, Key, KeyRange, Limits, List, Order, Outcome,
@@ -48,8 +49,9 @@ pub(crate) fn value(media: Media, body: Bytes) -> Result<Value, Error> {
         (None, Err(cause)) => cause.of("it").to_string(),
         (None, Ok(_)) => error.to_string(),
     };
-    Err(Error::new(ErrorCode::InvalidJson, format!("{problem}: {cause}"))
-        .hint("correct the JSON, or store the body as text with `Content-Type: text/plain`"))
+    Err(Error::new(ErrorCode::InvalidJson, format!("{problem}: {cause}")).hint(for_http(
+        "correct the JSON, or store the body as text with `Content-Type: text/plain`",
+    )))
 }
 
 /// Returns whether each line of a body is JSON or empty (JSON Lines).
@@ -125,7 +127,7 @@ pub(crate) fn listing(query: &Query<'_>, limits: &Limits) -> Result<Listing, Err
     if !is_same_listing {
         let detail = "the cursor belongs to a listing with another range, order or revision";
         return Err(Error::new(ErrorCode::BadRequest, detail)
-            .hint("send the cursor alone, or with the parameters of the first page"));
+            .hint(for_http("send the cursor alone, or with the parameters of the first page")));
     }
     // The state at an old revision never changes, so a stale read returns the same page.
     let options = ReadOptions {
@@ -147,7 +149,7 @@ pub(crate) fn range(query: &Query<'_>) -> Result<Option<KeyRange>, Error> {
         (Some(_), _, _) => {
             let detail = "`prefix` cannot be combined with `start` or `end`";
             Err(Error::new(ErrorCode::BadRequest, detail)
-                .hint("use either the parameter `prefix`, or `start` and `end`"))
+                .hint(for_http("use either the parameter `prefix`, or `start` and `end`")))
         }
     }
 }
@@ -180,7 +182,7 @@ pub(crate) fn batch(body: &[u8]) -> Result<Vec<Write>, Error> {
         let text = str::from_utf8(body).ok().filter(|_| error.is_syntax());
         let cause = text::explain_syntax(text.unwrap_or_default(), error.line());
         let detail = format!("operation {}: {error}{cause}", operations.count);
-        let hint = if error.is_data() { BATCH_HINT } else { BATCH_JSON_HINT };
+        let hint = if error.is_data() { BATCH_HINT.to_owned() } else { for_http(BATCH_JSON_HINT) };
         return Err(Error::new(code, detail).hint(hint));
     }
     operations.writes
@@ -252,8 +254,9 @@ pub(crate) fn written(outcome: Outcome, conditions: &[Condition]) -> Result<Writ
         }
         Outcome::KeyReused { revision } => {
             let detail = "the Idempotency-Key was already used for another request";
-            let error = Error::new(ErrorCode::Conflict, detail)
-                .hint("use a new Idempotency-Key for each write, and the same one for its retries");
+            let error = Error::new(ErrorCode::Conflict, detail).hint(for_http(
+                "use a new Idempotency-Key for each write, and the same one for its retries",
+            ));
             Err(Problem::from(error).store_revision(revision))
         }
     }

@@ -6,6 +6,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
+use remex_input::hint::for_http;
 use remex_model::{
     DecodeError, Decoder, Encoder, Error, ErrorCode, Key, KeyRange, Order, Revision,
 };
@@ -133,7 +134,7 @@ pub(crate) fn unseal<T>(
 
 fn invalid() -> Error {
     Error::new(ErrorCode::BadRequest, "the parameter `cursor` is invalid")
-        .hint("send `next` of the last page unchanged, or omit the cursor parameter")
+        .hint(for_http("send `next` of the last page unchanged, or omit the cursor parameter"))
 }
 
 #[cfg(test)]

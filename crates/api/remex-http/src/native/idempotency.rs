@@ -3,6 +3,7 @@
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName};
+use remex_input::hint::for_http;
 use remex_model::{Error, ErrorCode, RequestKey, SESSION_ID_MIN, SessionRequest};
 
 const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
@@ -16,8 +17,9 @@ pub(crate) fn request_key(headers: &HeaderMap) -> Result<Option<RequestKey>, Err
     let request = value.to_str().ok().and_then(session_request);
     request.map(|request| Some(RequestKey::Session(request))).ok_or_else(|| {
         let detail = format!("the Idempotency-Key {value:?} is not a valid request of a session");
-        Error::new(ErrorCode::BadRequest, detail)
-            .hint("use the format `session=ID; request=NUMBER`, with an id from POST /v1/sessions")
+        Error::new(ErrorCode::BadRequest, detail).hint(for_http(
+            "use the format `session=ID; request=NUMBER`, with an id from POST /v1/sessions",
+        ))
     })
 }
 

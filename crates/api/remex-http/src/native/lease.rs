@@ -2,6 +2,7 @@
 #![warn(clippy::wildcard_enum_match_arm, clippy::indexing_slicing)]
 
 use http::HeaderMap;
+use remex_input::hint::for_http;
 use remex_model::{Error, ErrorCode, RequestKey, Write, new_lease_id, units};
 
 use super::idempotency;
@@ -18,10 +19,10 @@ pub(crate) fn parse(text: &str) -> Result<u64, Error> {
     let id = u64::from_str_radix(text, 16).ok().filter(|_| is_hexadecimal);
     id.filter(|id| i64::try_from(*id).is_ok()).ok_or_else(|| {
         let detail = format!("`{text}` is not the id of a lease");
-        Error::new(ErrorCode::BadRequest, detail).hint(match id {
+        Error::new(ErrorCode::BadRequest, detail).hint(for_http(match id {
             Some(_) => "the highest id is 7fffffffffffffff",
             None => "an id has up to 16 hexadecimal digits; for all ids, send GET /v1/leases",
-        })
+        }))
     })
 }
 

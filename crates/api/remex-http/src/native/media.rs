@@ -2,6 +2,7 @@
 
 use http::HeaderMap;
 use http::header::CONTENT_TYPE;
+use remex_input::hint::for_http;
 use remex_model::{Error, ErrorCode};
 
 use crate::whole_body::check_whole_body;
@@ -25,8 +26,9 @@ pub(crate) enum Media {
 /// # Errors
 /// [`ErrorCode::UnsupportedMediaType`] for a form, and the errors of [`check_whole_body`].
 pub(crate) fn of(headers: &HeaderMap) -> Result<Media, Error> {
-    let unsupported =
-        |detail: &str, hint| Err(Error::new(ErrorCode::UnsupportedMediaType, detail).hint(hint));
+    let unsupported = |detail: &str, hint: &str| {
+        Err(Error::new(ErrorCode::UnsupportedMediaType, detail).hint(for_http(hint)))
+    };
     check_whole_body(headers)?;
     match &*name(headers) {
         "application/json" => Ok(Media::Json),

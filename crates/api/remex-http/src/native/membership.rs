@@ -1,6 +1,7 @@
 //! Reads members from the paths and bodies of requests.
 #![warn(clippy::wildcard_enum_match_arm, clippy::indexing_slicing)]
 
+use remex_input::hint::for_http;
 use remex_model::{ClusterView, Error, ErrorCode, MemberAction, MemberRole, MemberView};
 
 use super::wire::AddMemberBody;
@@ -15,7 +16,7 @@ pub(crate) fn named(segment: &str) -> Result<String, Error> {
     match std::str::from_utf8(&name) {
         Ok(name) if !name.is_empty() => Ok(name.to_owned()),
         _ => Err(Error::new(ErrorCode::BadRequest, "the path does not name a member")
-            .hint("add a name or an id, as in /v1/cluster/members/n2")),
+            .hint(for_http("add a name or an id, as in /v1/cluster/members/n2"))),
     }
 }
 
@@ -45,15 +46,15 @@ pub(crate) fn add(body: AddMemberBody) -> Result<MemberAction, Error> {
         Some("learner") => MemberRole::Learner,
         Some(other) => {
             let detail = format!("`role` is `{other}`; it must be `voter` or `learner`");
-            return Err(Error::new(ErrorCode::BadRequest, detail).hint(ADD_HINT));
+            return Err(Error::new(ErrorCode::BadRequest, detail).hint(for_http(ADD_HINT)));
         }
     };
     if body.name.as_deref() == Some("") {
         let detail = "`name` is empty; omit it to accept the name of the node";
-        return Err(Error::new(ErrorCode::BadRequest, detail).hint(ADD_HINT));
+        return Err(Error::new(ErrorCode::BadRequest, detail).hint(for_http(ADD_HINT)));
     }
     let peer_address =
-        peer_address("peer_url", &body.peer_url).map_err(|error| error.hint(ADD_HINT))?;
+        peer_address("peer_url", &body.peer_url).map_err(|error| error.hint(for_http(ADD_HINT)))?;
     Ok(MemberAction::Add { peer_address, name: body.name, role, allow_pending: false })
 }
 

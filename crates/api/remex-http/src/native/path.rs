@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use http::Uri;
 use http::request::Parts;
+use remex_input::hint::for_http;
 use remex_model::{Error, ErrorCode, Key};
 
 use super::query::{Query, invalid};
@@ -96,8 +97,9 @@ pub(crate) fn key(path: &str, query: &Query<'_>) -> Result<Key, Error> {
 pub(crate) fn any_key(path: &str, query: &Query<'_>) -> Result<Key, Error> {
     let key = name(path.strip_prefix(KEY_PATH).unwrap_or_default(), query)?;
     if key.is_empty() {
-        return Err(Error::new(ErrorCode::InvalidKey, "the key is empty")
-            .hint("add a key, as in /v1/kv/app/config, or list keys with /v1/kv?prefix="));
+        return Err(Error::new(ErrorCode::InvalidKey, "the key is empty").hint(for_http(
+            "add a key, as in /v1/kv/app/config, or list keys with /v1/kv?prefix=",
+        )));
     }
     Ok(Key::new(key.into_owned()))
 }

@@ -3,6 +3,7 @@
 
 use http::header::{IF_MATCH, IF_NONE_MATCH};
 use http::{HeaderMap, HeaderValue};
+use remex_input::hint::for_http;
 use remex_model::{Condition, Error, ErrorCode, Key, Predicate, Revision};
 
 /// Returns the conditions for a write of `key`.
@@ -19,7 +20,7 @@ pub(crate) fn of_write(headers: &HeaderMap, key: &Key) -> Result<Vec<Condition>,
         if value.as_bytes().trim_ascii() != b"*" {
             let detail = "a write supports only `If-None-Match: *`, which requires that the key does not exist";
             return Err(Error::new(ErrorCode::BadRequest, detail)
-                .hint("send `If-Match: \"R\"` to write only if the key has revision R"));
+                .hint(for_http("send `If-Match: \"R\"` to write only if the key has revision R")));
         }
         conditions.push(Condition { key: key.clone(), test: Predicate::Absent });
     }
@@ -31,9 +32,9 @@ pub(crate) fn none(headers: &HeaderMap) -> Result<(), Error> {
     for name in [IF_MATCH, IF_NONE_MATCH] {
         if headers.contains_key(&name) {
             let detail = format!("this request does not support the header `{name}`");
-            return Err(Error::new(ErrorCode::BadRequest, detail).hint(
+            return Err(Error::new(ErrorCode::BadRequest, detail).hint(for_http(
                 "omit this header; only writes of a single key support If-Match and If-None-Match",
-            ));
+            )));
         }
     }
     Ok(())
@@ -61,8 +62,9 @@ fn parse_tag(tag: &[u8]) -> Option<Revision> {
 fn invalid_match(value: &HeaderValue) -> Error {
     let value = String::from_utf8_lossy(value.as_bytes());
     let detail = format!("`If-Match: {value}` is neither a single ETag of a key nor `*`");
-    Error::new(ErrorCode::BadRequest, detail)
-        .hint("send the ETag of an earlier response with its quotes, as in: If-Match: \"42\"")
+    Error::new(ErrorCode::BadRequest, detail).hint(for_http(
+        "send the ETag of an earlier response with its quotes, as in: If-Match: \"42\"",
+    ))
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
+use remex_input::hint::for_http;
 use remex_model::{Error, ErrorCode, Revision, units};
 
 use crate::parse::{PlusSign, decode};
@@ -52,9 +53,8 @@ impl<'a> Query<'a> {
             };
             if pairs.iter().any(|&(other, _)| other == name) && !repeatable.contains(&name) {
                 let detail = format!("the query has the parameter `{name}` twice");
-                return Err(
-                    Error::new(ErrorCode::BadRequest, detail).hint("send each parameter only once")
-                );
+                return Err(Error::new(ErrorCode::BadRequest, detail)
+                    .hint(for_http("send each parameter only once")));
             }
             pairs.push((name, if binary.contains(&name) { value.into() } else { text(value)? }));
         }
@@ -124,13 +124,13 @@ impl<'a> Query<'a> {
 /// Returns the error for a parameter with an invalid value.
 pub(crate) fn invalid(name: &str, value: &str, expected: &str) -> Error {
     let detail = format!("the parameter `{name}` is `{value}`; {expected}");
-    Error::new(ErrorCode::BadRequest, detail).hint("correct or omit this query parameter")
+    Error::new(ErrorCode::BadRequest, detail).hint(for_http("correct or omit this query parameter"))
 }
 
 fn text(encoded: &str) -> Result<Cow<'_, str>, Error> {
     let not_text = |_| {
         Error::new(ErrorCode::BadRequest, format!("`{encoded}` in the query is not UTF-8"))
-            .hint("percent-encode the UTF-8 bytes of each special character")
+            .hint(for_http("percent-encode the UTF-8 bytes of each special character"))
     };
     match decode(encoded, PlusSign::Space)? {
         Cow::Borrowed(_) => Ok(Cow::Borrowed(encoded)),
@@ -142,9 +142,9 @@ fn unknown(name: &str, known: &[&'static str]) -> Error {
     let detail = format!("unknown query parameter `{name}`");
     let error = Error::new(ErrorCode::UnknownParameter, detail);
     if known.is_empty() {
-        error.hint("this request supports no query parameters")
+        error.hint(for_http("this request supports no query parameters"))
     } else {
-        error.hint(format!("the known query parameters are {}", known.join(", ")))
+        error.hint(for_http(format!("the known query parameters are {}", known.join(", "))))
     }
 }
 

@@ -5,6 +5,7 @@ use axum::response::Response;
 use bytes::Bytes;
 use http::header::{ALLOW, CONTENT_TYPE, ETAG, LINK};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri};
+use remex_input::hint::for_http;
 use remex_model::{Error, ErrorCode, List, Record, Revision, Value, Written};
 use serde::Serialize;
 
@@ -174,5 +175,5 @@ pub(crate) fn unknown_path(method: &Method, uri: &Uri) -> HandlerResult {
 
 pub(crate) fn no_such_path(path: &str) -> Problem {
     let error = Error::new(ErrorCode::NotFound, format!("the path {path} does not exist"));
-    error.hint("for a list of all paths, send GET /").into()
+    Problem::from(error.hint(for_http("for a list of all paths, send GET /"))).path(path)
 }

@@ -154,8 +154,9 @@ fn failure(failed: Failed, globals: &Globals) -> Failure {
     };
     let message = format!("the server rejected the requests: {}", failed.detail);
     if ["unauthenticated", "denied"].contains(&failed.code.as_str()) {
-        return Failure::new(Exit::Denied, message)
-            .hint("use --token-file with a token that may read and write the keys of --prefix");
+        return Failure::new(Exit::Denied, message).token_hint(
+            "use --token-file with a token that may read and write the keys of --prefix",
+        );
     }
     Failure::new(Exit::Failure, message).hint(hint)
 }

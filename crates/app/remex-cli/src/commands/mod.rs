@@ -19,7 +19,6 @@ mod warnings;
 use clap::{CommandFactory, Parser, Subcommand};
 
 use crate::options::Globals;
-use crate::options::credentials::explain_empty_token_file;
 use crate::runtime::{block_on, interruptible};
 use crate::terminal::exit::Failure;
 use crate::terminal::front_page::FRONT_PAGE;
@@ -99,7 +98,7 @@ enum Command {
 pub(crate) fn run(cli: Cli) -> Result<(), Failure> {
     let globals = &cli.globals;
     globals.detect_default_context();
-    let result = match cli.command {
+    match cli.command {
         Command::Serve(serve) => serve.run(globals),
         Command::Dev(dev) => dev.run(globals),
         Command::As(imitate) => imitate.run(globals),
@@ -147,8 +146,7 @@ pub(crate) fn run(cli: Cli) -> Result<(), Failure> {
         Command::Completions(completions) => completions.run(Cli::command()),
         Command::Man(man) => man.run(Cli::command(), globals),
         Command::Version(version) => version.run(globals),
-    };
-    result.map_err(|failure| globals.complete_hint(explain_empty_token_file(failure)))
+    }
 }
 
 #[cfg(test)]

@@ -10,11 +10,9 @@ use remex_input::text::{self, Cause};
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 
 use super::variables::{path_variable, variable};
-use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::exit::Failure;
 use crate::terminal::output;
-
-/// The message that names the token file, if that file is empty.
-static EMPTY_TOKEN_FILE: OnceLock<String> = OnceLock::new();
+use crate::terminal::target;
 
 /// Where the token of a command is.
 #[derive(Debug)]
@@ -63,23 +61,10 @@ pub(super) fn token(source: Option<&TokenSource>) -> Result<Option<Token>, Failu
 pub(crate) fn read_token(path: &str, source: &str) -> Result<String, Failure> {
     match text::read_first_line(Path::new(path)) {
         Err(error) if matches!(error.cause(), Cause::Empty | Cause::EmptyLine) => {
-            EMPTY_TOKEN_FILE.get_or_init(|| error.message());
+            target::note_empty_token_file(error.message());
             Ok(String::new())
         }
         result => result.map_err(|error| unreadable(error, source)),
-    }
-}
-
-/// Replaces the advice to use a token file, if the token file of the command is empty.
-pub(crate) fn explain_empty_token_file(failure: Failure) -> Failure {
-    let needs_token = failure.exit == Exit::Denied
-        && failure.hint.as_ref().is_some_and(|hint| hint.contains("--token-file"));
-    match EMPTY_TOKEN_FILE.get().filter(|_| needs_token) {
-        Some(empty) => Failure::new(Exit::Denied, format!("{empty}: {}", failure.message)).hint(
-            "get a token with `remex auth login USER`; if the only token of root is lost, run on \
-             the machine of a node: remex auth recover --data-dir DIR",
-        ),
-        None => failure,
     }
 }
 

@@ -92,30 +92,24 @@ impl Globals {
     /// Returns the command line `remex {command}` with the options for the cluster of this command line.
     /// The endpoints are left out if a context, `REMEX_ENDPOINTS` or the default has them.
     pub(crate) fn suggest(&self, command: &str) -> String {
-        let options = match self.target() {
+        format!("remex {command}{}", self.cluster_options())
+    }
+
+    /// Returns the options with which another command reaches the cluster of this one, each after a space.
+    pub(crate) fn cluster_options(&self) -> String {
+        match self.target() {
             Ok(Target { context: None, list, tls, .. }) => {
                 let is_known = target::endpoints_variable().as_ref() == Some(list);
                 let option = if is_known { String::new() } else { shell::endpoint_option(list) };
                 option + &tls.as_arguments()
             }
             Ok(_) | Err(_) => self.tls.as_arguments(),
-        };
-        format!("remex {command}{options}")
+        }
     }
 
     /// Returns the TLS files for a command line of `remex` or `curl`, each option after a space.
     pub(crate) fn tls_arguments(&self) -> String {
         self.target().map(|target| target.tls.as_arguments()).unwrap_or_default()
-    }
-
-    /// Adds the TLS files to a hint that ends with an `https://` endpoint, so that its command works as printed.
-    pub(crate) fn complete_hint(&self, mut failure: Failure) -> Failure {
-        if let Some(hint) = &mut failure.hint
-            && hint.rsplit_once(" -e https://").is_some_and(|(_, rest)| !rest.contains(' '))
-        {
-            hint.push_str(&self.tls_arguments());
-        }
-        failure
     }
 
     /// Returns the nodes with their credentials. With a TLS file, every endpoint uses TLS.
@@ -135,6 +129,7 @@ impl Globals {
             })?;
             list = list.into_iter().map(|it| it.with_basic_auth(user, password)).collect();
         }
+        crate::terminal::target::note_tls_arguments(target.tls.as_arguments());
         let token = credentials::token(target.token.as_ref())?;
         let tls = target.tls.load().map_err(|failure| match &target.context {
             Some(name) => failure.hint(format!(

@@ -8,6 +8,7 @@ use remex::{Config, Node};
 use remex_dialects::Dialect;
 use remex_http::Listener;
 use remex_http::mount::Protocol;
+use remex_input::hint::NodeOption::Advertise;
 use remex_model::Admin;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
@@ -134,7 +135,7 @@ pub(super) fn client_url(address: SocketAddr) -> String {
         let port = address.port();
         tracing::warn!(
             target: LOG_TARGET,
-            "this node does not know a URL for clients on other machines; add --advertise \
+            "this node does not know a URL for clients on other machines; add {Advertise} \
              http://HOST:{port}"
         );
     }

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use remex::{Config, Node, Security};
+use remex_input::hint::NodeOption::{self, Listen, PeerListen};
 use remex_input::lookup;
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
@@ -164,13 +165,14 @@ fn check_audit_file(file: &Path, data_dir: &Path) -> Result<(), Failure> {
 fn check_ports(server: &Server) -> Vec<Result<(), Failure>> {
     let mut ports = Vec::new();
     if server.etcd.is_none() {
-        ports.push((server.listen, "clients".to_owned(), "--listen".to_owned()));
+        ports.push((server.listen, "clients".to_owned(), Listen.to_string()));
     }
     if server.etcd.is_none() && !server.node.single_port {
-        ports.push((server.node.peer_listen, "other nodes".to_owned(), "--peer-listen".to_owned()));
+        ports.push((server.node.peer_listen, "other nodes".to_owned(), PeerListen.to_string()));
     }
     ports.extend(server.dialects.iter().map(|(dialect, address)| {
-        (*address, format!("clients of {dialect}"), format!("--dialect {dialect}=ADDR"))
+        let option = NodeOption::render_dialect(dialect.protocol().name, "=ADDR");
+        (*address, format!("clients of {dialect}"), option)
     }));
     let is_running = is_running(&server.node.data_dir);
     let check = |(address, clients, option): (SocketAddr, String, String)| {

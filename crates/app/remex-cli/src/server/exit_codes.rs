@@ -9,6 +9,9 @@ pub(crate) fn not_opened(error: OpenError) -> Failure {
     let exit = match error {
         OpenError::Removed(_) | OpenError::Conflict(_) => Exit::Protected,
         OpenError::Config(_) => Exit::Usage,
+        OpenError::Recovery(_) | OpenError::Full(_) => {
+            return Failure::new(Exit::Failure, error).of_data();
+        }
         _ => Exit::Failure,
     };
     Failure::new(exit, error)
@@ -16,9 +19,8 @@ pub(crate) fn not_opened(error: OpenError) -> Failure {
 
 /// Selects the exit code for a node that stopped because of an error.
 pub(crate) fn failed(fatal: Fatal) -> Failure {
-    let exit = match fatal {
-        Fatal::Removed(_) | Fatal::Conflict(_) => Exit::Protected,
-        Fatal::Failed(_) => Exit::Failure,
-    };
-    Failure::new(exit, fatal)
+    match fatal {
+        Fatal::Removed(_) | Fatal::Conflict(_) => Failure::new(Exit::Protected, fatal),
+        Fatal::Failed(_) => Failure::new(Exit::Failure, fatal).of_data(),
+    }
 }

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use remex::{Config, Node, offline};
 use remex_client::{ClientTls, Endpoint};
+use remex_input::hint::Hint::JoinList;
+use remex_input::hint::NodeOption::{PeerAdvertise, PeerListen};
 use tokio::time::sleep;
 
 use crate::session::peer_address;
@@ -30,7 +32,7 @@ pub(crate) async fn resolve(config: &mut Config, urls: &[Endpoint], tls: Option<
                 Err(failure) => {
                     tracing::info!(
                         target: LOG_TARGET,
-                        node = %url, error = failure.message, "node in the --join list does not respond"
+                        node = %url, error = failure.message, "node in the {JoinList} does not respond"
                     )
                 }
             }
@@ -38,15 +40,15 @@ pub(crate) async fn resolve(config: &mut Config, urls: &[Endpoint], tls: Option<
         if is_member || !config.join.is_empty() {
             break;
         }
-        tracing::info!(target: LOG_TARGET, "no node in the --join list responds, still retrying");
+        tracing::info!(target: LOG_TARGET, "no node in the {JoinList} responds, still retrying");
         sleep(RETRY_PAUSE).await;
     }
     if let Some((address, peer)) = unreachable_for(config) {
         tracing::warn!(
             target: LOG_TARGET,
             %address, %peer,
-            "nodes on other machines cannot connect to the address of this node; add --peer-listen \
-             or --peer-advertise with a reachable address"
+            "nodes on other machines cannot connect to the address of this node; add {PeerListen} \
+             or {PeerAdvertise} with a reachable address"
         );
     }
 }

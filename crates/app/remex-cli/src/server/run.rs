@@ -10,8 +10,9 @@ use std::{future, io};
 
 use futures_util::future::OptionFuture;
 use remex::{Config, Fatal, Node, OpenError, SecurityOptions, offline};
-use remex_dialects::{IMITATED_STORES, OptionNames};
+use remex_dialects::IMITATED_STORES;
 use remex_http::{Listener, NonHttpProtocol, Options, Port, ServerConfig, ServerTls};
+use remex_input::hint::NodeOption::{self, Listen};
 use tokio::runtime::Builder;
 use tokio::sync::oneshot;
 use tokio::task::{JoinHandle, JoinSet};
@@ -56,9 +57,6 @@ pub(crate) struct RunOptions {
     /// The settings file.
     pub(crate) config: Option<PathBuf>,
     pub(crate) input: Input,
-    /// Names of options in messages. If the user has used the command line of another store, its
-    /// options replace those of `remex serve`.
-    pub(crate) option_names: OptionNames,
     /// Lines that the node prints before it starts.
     pub(crate) notes: Vec<String>,
     /// Text to print when the node has started, instead of the banner of `remex serve`.
@@ -74,12 +72,10 @@ type Background = Pin<Box<dyn Future<Output = Result<(), Failure>> + Send>>;
 /// Runs a node until a request to stop.
 pub(crate) fn run(flags: Flags, mut options: RunOptions, globals: &Globals) -> Result<(), Failure> {
     let (layers, mut server) = read(flags, options.config.as_deref())
-        .inspect_err(|_| options.notes.iter().for_each(|line| output::note(line)))
-        .map_err(|failure| failure.translated(options.option_names))?;
+        .inspect_err(|_| options.notes.iter().for_each(|line| output::note(line)))?;
     if let Some(etcd) = options.etcd.take() {
         server.add_etcd(etcd);
     }
-    server.security.options.option_names = options.option_names;
     let color = output::is_colored(globals.color);
     let (logs, log_queue) =
         Logs::start(&server.log_level, server.log_format, color).map_err(|error| {
@@ -100,7 +96,7 @@ fn run_server(
     options: RunOptions,
     quiet: bool,
 ) -> Result<(), Failure> {
-    let (format, option_names) = (server.log_format, options.option_names);
+    let format = server.log_format;
     for line in &options.notes {
         match format {
             LogFormat::Text => output::note(line),
@@ -111,7 +107,7 @@ fn run_server(
         tracing::warn!(target: LOG_TARGET, "{warning}");
     }
     foreign_files::check_server(server, layers, options.adoption.as_ref())
-        .map_err(|failure| logged(failure.translated(option_names), format))?;
+        .map_err(|failure| logged(failure, format))?;
     runtime::raise_open_files_limit();
     runtime::disable_huge_pages();
     let workers = server.worker_threads.unwrap_or_else(|| {
@@ -125,7 +121,7 @@ fn run_server(
     let runtime = runtime::build(&mut builder)?;
     let result = runtime.block_on(serve(server, Arc::new(logs), options, quiet));
     runtime.shutdown_background();
-    result.map_err(|failure| logged(failure.translated(option_names), format))
+    result.map_err(|failure| logged(failure, format))
 }
 
 /// Reads all settings.
@@ -344,11 +340,11 @@ fn http_config(node: &Node, config: &Config, logs: Arc<Logs>, server: &Server) -
 async fn listen(server: &Server) -> Result<Vec<Listener>, Failure> {
     let mut listeners = Vec::new();
     if server.etcd.is_none() {
-        listeners.push(bind(server.listen, "clients", "--listen").await?.into());
+        listeners.push(bind(server.listen, "clients", &Listen.to_string()).await?.into());
     }
     for &(dialect, address) in &server.dialects {
-        let (clients, option) =
-            (format!("clients of {dialect}"), format!("--dialect {dialect}=ADDR"));
+        let clients = format!("clients of {dialect}");
+        let option = NodeOption::render_dialect(dialect.protocol().name, "=ADDR");
         let socket = bind(address, &clients, &option).await?;
         listeners.push(Listener { socket, protocol: Some(dialect.protocol()) });
     }

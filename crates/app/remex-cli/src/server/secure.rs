@@ -6,6 +6,8 @@ use std::time::Duration;
 use remex::{Config, ErrorCode, Security, SecurityOptions, offline};
 use remex_client::Endpoint;
 use remex_http::TlsClients;
+use remex_input::hint::Hint::CompleteJoinToken;
+use remex_input::hint::NodeOption::{Name, RequireClientCert, SecurityTransition};
 use remex_input::lookup::{self, Need};
 use remex_tls::{
     Authority, Certificate, Files, JoinToken, NewKey, NodeTls, PeerSecret, Subject, VALIDITY,
@@ -118,9 +120,9 @@ fn load(files: Option<Files>, server: &Server) -> Result<Security, Failure> {
     };
     match (&tls, &peer_secret) {
         (None, _) if settings.clients == TlsClients::WithCertificate => {
-            needs_tls("--require-client-cert")
+            needs_tls(RequireClientCert)
         }
-        (None, None) if settings.transition => needs_tls("--security-transition"),
+        (None, None) if settings.transition => needs_tls(SecurityTransition),
         _ => Ok(Security { tls, peer_secret, transition: settings.transition }),
     }
 }
@@ -184,7 +186,7 @@ fn issue_command(directory: &Path, subject: &Subject) -> String {
 fn not_created(directory: &Path, subject: &Subject, error: &remex_tls::Error) -> Failure {
     let remedy = match Authority::exists(directory) {
         true => format!(
-            "check --name, or run on the machine with ca.key: {}",
+            "check {Name}, or run on the machine with ca.key: {}",
             issue_command(directory, subject)
         ),
         false => {
@@ -274,7 +276,7 @@ fn read_token(source: &TokenSource, name: &str) -> Result<JoinToken, Failure> {
 }
 
 fn no_member() -> Failure {
-    Failure::usage("a join token needs the address of a member").remedy("add --join HOST:PORT")
+    Failure::usage("a join token needs the address of a member").remedy(CompleteJoinToken)
 }
 
 fn expired(source: &TokenSource, name: &str) -> Failure {
@@ -314,8 +316,8 @@ pub(super) fn warn_if_open(server: &Server, config: &Config, security: &Security
     if *transition {
         tracing::warn!(
             target: LOG_TARGET,
-            "this node still accepts unprotected connections; once all nodes and clients have changed, \
-             restart it without --security-transition"
+            "this node still accepts unprotected connections; once all nodes and clients have \
+             changed, restart it without {SecurityTransition}"
         );
     }
     let remedy = match server.etcd {

@@ -6,10 +6,10 @@ use std::{fmt, io};
 
 use remex::OpenError;
 use remex_client::{Code, Error, Outcome};
-use remex_dialects::OptionNames;
 use rustix::process::Signal;
 
-use super::hints;
+use super::hints::TerminalHint;
+use super::target;
 use super::text::on_a_line;
 
 /// The exit codes. Scripts depend on them, so their meaning never changes.
@@ -76,16 +76,18 @@ pub(crate) struct Failure {
     pub(crate) message: String,
     /// What the user can do, as one line.
     pub(crate) hint: Option<String>,
+    /// Whether other options may help.
+    pub(crate) concerns_options: bool,
 }
 
 impl Failure {
     pub(crate) fn new(exit: Exit, message: impl fmt::Display) -> Self {
-        Self { exit, message: one_line(&message), hint: None }
+        Self { exit, message: one_line(&message), hint: None, concerns_options: true }
     }
 
     /// Returns a failure that prints nothing.
     pub(crate) fn silent(exit: Exit) -> Self {
-        Self { exit, message: String::new(), hint: None }
+        Self { exit, message: String::new(), hint: None, concerns_options: false }
     }
 
     pub(crate) fn usage(message: impl fmt::Display) -> Self {
@@ -111,11 +113,18 @@ impl Failure {
         self
     }
 
-    /// Replaces the options of `remex serve` in the texts by those of an imitated program.
-    pub(crate) fn translated(mut self, option_names: OptionNames) -> Self {
-        self.message = option_names.translate(&self.message);
-        self.hint = self.hint.map(|hint| option_names.translate(&hint));
-        self
+    /// Like [`Failure::hint`], for the advice to use a token file. If the command has an empty one, says that instead.
+    pub(crate) fn token_hint(self, hint: impl fmt::Display) -> Self {
+        let Some(empty) = target::empty_token_file() else { return self.hint(hint) };
+        Self::new(self.exit, format!("{empty}: {}", self.message)).hint(
+            "get a token with `remex auth login USER`; if the only token of root is lost, run on \
+             the machine of a node: remex auth recover --data-dir DIR",
+        )
+    }
+
+    /// Marks a failure of the data or the disk of a node, which no option prevents.
+    pub(crate) fn of_data(self) -> Self {
+        Self { concerns_options: false, ..self }
     }
 }
 
@@ -148,17 +157,16 @@ impl From<Error> for Failure {
         if error.code == Code::BAD_RESPONSE && error.status == Some(401) {
             return failure.hint(BASIC_AUTH_HINT);
         }
-        let is_unknown = error.outcome == Outcome::Unknown;
-        match &error.problem.hint {
-            Some(hint) if !hints::is_for_http(hint) => failure.hint(hint),
-            _ if is_unknown => {
-                failure.hint("the write may have been applied: read the key before you repeat it")
-            }
-            Some(_) if error.status.is_some() => {
-                failure.hint(hints::for_terminal(error.code.as_str(), &error.problem.endpoint))
-            }
-            Some(hint) => failure.hint(hint),
-            None => failure,
+        let own_hint = match &error.problem.hint {
+            Some(hint) if !error.is_hint_for_http() => return failure.hint(hint),
+            _ if error.outcome == Outcome::Unknown => TerminalHint::CheckWrite,
+            Some(_) => TerminalHint::of_code(error.code.as_str()),
+            None => return failure,
+        };
+        let text = own_hint.render(&error.problem.endpoint);
+        match own_hint {
+            TerminalHint::LogIn => failure.token_hint(text),
+            _ => failure.hint(text),
         }
     }
 }

@@ -1,66 +1,74 @@
-//! Hints for errors from a server.
+//! The hints of the command line for errors from a server.
 //!
-//! Servers write hints for HTTP clients. A user of the command line cannot use a hint that names a
-//! request, a header or a field, so a hint for the error code replaces such a hint.
+//! A user of the command line cannot follow a hint that names a request, a header or a field. The server marks such a hint,
+//! and the [`TerminalHint`] for the code of the error replaces it.
 
 use super::{shell, target};
 
-/// Texts that occur only in hints for HTTP clients.
-const HTTP_TEXTS: &[&str] = &[
-    "GET ",
-    "/v1/",
-    "min_revision",
-    "=true",
-    "Retry-After",
-    "Idempotency-Key",
-    "If-Match",
-    "ETag",
-    "Content-Type",
-    "JSON",
-    "the body",
-    "the query",
-    "the header",
-    "this request",
-    "parameter",
-    "percent-encode",
-    "`rev`",
-    "`outcome`",
-    "`detail`",
-    "`request_id`",
-    "`oldest_revision`",
-];
-
-/// Returns whether a hint is for HTTP clients.
-pub(crate) fn is_for_http(hint: &str) -> bool {
-    HTTP_TEXTS.iter().any(|text| hint.contains(text))
+remex_input::listed_enum! {
+    /// What a user of the command line can do about an error of a server.
+    pub(crate) enum TerminalHint {
+        CheckCluster,
+        CheckWrite,
+        DeleteInSteps,
+        FindVoters,
+        ListKeys,
+        ListMembers,
+        LogIn,
+        ReadCurrentValue,
+        ReadHelp,
+        SendFewerRequests,
+        UseEarlierRevision,
+        UsePrintableKey,
+    }
+    #[cfg(test)] ALL
 }
 
-/// Returns the hint for an error code from the node at `endpoint`.
-pub(crate) fn for_terminal(code: &str, endpoint: &str) -> String {
-    // The name of a context is added when the hint is printed.
-    let option =
-        target::context().map_or_else(|| shell::endpoint_option(endpoint), |_| String::new());
-    let run = |what: &str, command: &str| format!("{what}: remex {command}{option}");
-    match code {
-        "unauthenticated" => {
-            run("use --token-file FILE or REMEX_TOKEN; to get a token", "auth login USER")
+impl TerminalHint {
+    pub(crate) fn of_code(code: &str) -> Self {
+        match code {
+            "unauthenticated" => Self::LogIn,
+            "key_not_found" => Self::ListKeys,
+            "future_revision" => Self::UseEarlierRevision,
+            "compacted" => Self::ReadCurrentValue,
+            "invalid_key" => Self::UsePrintableKey,
+            "member_not_found" | "member_exists" | "change_in_progress" => Self::ListMembers,
+            "would_lose_quorum" => Self::FindVoters,
+            "request_too_large" => Self::DeleteInSteps,
+            "overloaded" => Self::SendFewerRequests,
+            "timeout" | "no_leader" | "not_ready" | "draining" | "internal" => Self::CheckCluster,
+            _ => Self::ReadHelp,
         }
-        "key_not_found" => run("list the keys", "ls"),
-        "future_revision" => "use an earlier revision".to_owned(),
-        "compacted" => "read the current value: omit --rev and --at".to_owned(),
-        "invalid_key" => "use only printable characters in the key".to_owned(),
-        "member_not_found" | "member_exists" | "change_in_progress" => {
-            run("list the members", "cluster members")
+    }
+
+    /// Returns the text. Its command goes to the node at `endpoint`, which has sent the error.
+    pub(crate) fn render(self, endpoint: &str) -> String {
+        let options = match target::context() {
+            // The name of a context is added when the hint is printed.
+            Some(_) => String::new(),
+            None => shell::endpoint_option(endpoint) + target::tls_arguments(),
+        };
+        let run = |what: &str, command: &str| format!("{what}: remex {command}{options}");
+        match self {
+            Self::CheckCluster => run("check the cluster", "status"),
+            Self::CheckWrite => {
+                "the write may have been applied: read the key before you repeat it".to_owned()
+            }
+            Self::DeleteInSteps => {
+                run("split the request; to delete any amount of data in steps", "del --prefix P")
+            }
+            Self::FindVoters => run("find the voters that cannot take writes", "status"),
+            Self::ListKeys => run("list the keys", "ls"),
+            Self::ListMembers => run("list the members", "cluster members"),
+            Self::LogIn => {
+                run("use --token-file FILE or REMEX_TOKEN; to get a token", "auth login USER")
+            }
+            Self::ReadCurrentValue => "read the current value: omit --rev and --at".to_owned(),
+            Self::ReadHelp => "repeat the command with --help to see its options".to_owned(),
+            Self::SendFewerRequests => "retry later, or send fewer requests at a time".to_owned(),
+            Self::UseEarlierRevision => "use an earlier revision".to_owned(),
+            Self::UsePrintableKey => "use only printable characters in the key".to_owned(),
         }
-        "would_lose_quorum" => run("find the voters that cannot take writes", "status"),
-        "request_too_large" => {
-            run("split the request; to delete any amount of data in steps", "del --prefix P")
-        }
-        "overloaded" => "retry later, or send fewer requests at a time".to_owned(),
-        "timeout" | "no_leader" | "not_ready" | "draining" | "internal" => {
-            run("check the cluster", "status")
-        }
-        _ => "repeat the command with --help to see its options".to_owned(),
     }
 }
 
@@ -69,23 +77,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn is_for_http_recognizes_requests_headers_and_fields() {
-        for hint in [
-            "list the keys that there are: GET /v1/kv?prefix=",
-            "wait for it with min_revision",
-            r#"the body is {"peer_url":"10.0.0.4:7481"}"#,
-            "the write may still happen: read the key, or retry with the same Idempotency-Key",
-        ] {
-            assert!(is_for_http(hint), "{hint}");
-        }
-        for hint in ["see: remex cluster members", "start n4 with an empty --data-dir and --wait"] {
-            assert!(!is_for_http(hint), "{hint}");
-        }
-    }
-
-    #[test]
-    fn for_terminal_suggests_commands_for_the_same_node() {
-        let hint = |endpoint| for_terminal("key_not_found", endpoint);
+    fn command_of_hint_goes_to_the_same_node() {
+        let hint = |endpoint| TerminalHint::of_code("key_not_found").render(endpoint);
         assert_eq!(hint("http://127.0.0.1:7480"), "list the keys: remex ls");
         assert_eq!(hint("http://h:1"), "list the keys: remex ls -e http://h:1");
     }

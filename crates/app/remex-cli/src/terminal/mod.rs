@@ -5,7 +5,7 @@ pub(crate) mod diff;
 pub(crate) mod exit;
 pub(crate) mod front_page;
 pub(crate) mod help;
-mod hints;
+pub(crate) mod hints;
 pub(crate) mod output;
 pub(crate) mod shell;
 pub(crate) mod suggest;

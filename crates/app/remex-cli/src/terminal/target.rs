@@ -10,6 +10,12 @@ static CONTEXT: OnceLock<String> = OnceLock::new();
 /// Set if commands without options use a context. The text is the value of `--endpoint`, or empty.
 static BESIDE_DEFAULT: OnceLock<String> = OnceLock::new();
 
+/// The TLS files of this command, each option after a space.
+static TLS_ARGUMENTS: OnceLock<String> = OnceLock::new();
+
+/// The message for the token file of this command, if that file is empty.
+static EMPTY_TOKEN_FILE: OnceLock<String> = OnceLock::new();
+
 /// The starts of the commands that contact no cluster.
 const LOCAL_COMMANDS: [&str; 12] = [
     "serve",
@@ -34,6 +40,22 @@ pub(crate) fn use_context(name: &str) {
 /// Records that commands without options use a context. `endpoints` is the value of `--endpoint`, or empty.
 pub(crate) fn note_default_context(endpoints: &str) {
     BESIDE_DEFAULT.get_or_init(|| endpoints.to_owned());
+}
+
+pub(crate) fn note_tls_arguments(arguments: String) {
+    TLS_ARGUMENTS.get_or_init(|| arguments);
+}
+
+pub(super) fn tls_arguments() -> &'static str {
+    TLS_ARGUMENTS.get().map_or("", String::as_str)
+}
+
+pub(crate) fn note_empty_token_file(message: String) {
+    EMPTY_TOKEN_FILE.get_or_init(|| message);
+}
+
+pub(super) fn empty_token_file() -> Option<&'static str> {
+    EMPTY_TOKEN_FILE.get().map(String::as_str)
 }
 
 pub(crate) fn context() -> Option<&'static str> {

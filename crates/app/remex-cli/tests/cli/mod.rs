@@ -9,6 +9,7 @@ mod damaged_files;
 mod data;
 mod data_directories;
 mod help;
+mod hints;
 mod inputs;
 mod long_commands;
 mod manual;

@@ -1,5 +1,7 @@
 //! The result of one write, and the reasons why a write is impossible.
 
+use remex_input::hint::for_http;
+
 use crate::{Error, ErrorCode, Key, Record, Revision, SessionRequest, TransactionResult, Write};
 
 /// Why a write is impossible in the current state of the store.
@@ -84,10 +86,10 @@ impl From<Failure> for Error {
                     "the ranges of the transaction have too many keys together; the limit is {max}, \
                      or {old_max} below cluster version 4"
                 );
-                Self::new(ErrorCode::RequestTooLarge, detail).hint(
+                Self::new(ErrorCode::RequestTooLarge, detail).hint(for_http(
                     "use smaller ranges; to delete many keys without a transaction, send \
                      DELETE /v1/kv?prefix=PREFIX",
-                )
+                ))
             }
         }
     }

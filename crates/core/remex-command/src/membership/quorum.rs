@@ -38,9 +38,16 @@ impl QuorumView {
 
     /// Like [`QuorumView::describe_voters`], and adds how many more voters may fail.
     pub fn describe_margin(&self, has_stuck_voter: bool) -> String {
+        let label = if self.margin().is_none() { "LOST: " } else { "" };
+        format!("{label}{}", self.describe_state(has_stuck_voter))
+    }
+
+    /// Like [`QuorumView::describe_margin`], without the label of a lost quorum.
+    #[doc(hidden)]
+    pub fn describe_state(&self, has_stuck_voter: bool) -> String {
         let state = self.describe_voters(has_stuck_voter);
         match self.margin() {
-            None => format!("LOST: {state}, {} needed", self.needed),
+            None => format!("{state}, {} needed", self.needed),
             Some(0) if self.voters == 1 => format!("{state}; a single node: can lose none"),
             Some(0) => format!("{state}; can lose none"),
             Some(margin) => format!("{state}; can lose {margin} more"),

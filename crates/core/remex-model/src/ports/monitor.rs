@@ -39,6 +39,9 @@ pub struct LiveCluster {
     pub problems: Vec<ClusterProblem>,
     /// The margin in words.
     pub summary: String,
+    /// The summary without the label of a lost quorum, for a display that has its own.
+    #[doc(hidden)]
+    pub description: String,
     /// One item for each member of `view`, in the same order.
     pub members: Vec<LiveMember>,
 }
@@ -50,12 +53,14 @@ impl LiveCluster {
             |id| view.members.iter().any(|it| it.id == id && it.role == crate::MemberRole::Voter);
         let has_stuck_voter =
             problems.iter().any(|it| it.code != "unreachable" && it.member.is_some_and(is_voter));
-        let summary = match view.id {
+        let describe = |margin: String| match view.id {
             None => "none".to_owned(),
             Some(_) if problems.iter().any(|it| it.code == "not_ready") => "unknown".to_owned(),
-            Some(_) => view.quorum.describe_margin(has_stuck_voter),
+            Some(_) => margin,
         };
-        Self { view, problems, summary, members }
+        let summary = describe(view.quorum.describe_margin(has_stuck_voter));
+        let description = describe(view.quorum.describe_state(has_stuck_voter));
+        Self { view, problems, summary, description, members }
     }
 }
 

@@ -14,11 +14,31 @@ pub struct ClusterProblem {
     pub detail: String,
     /// What solves the problem.
     pub hint: String,
+    /// The hint in two parts, if it ends with a command.
+    step_and_command: Option<(String, String)>,
 }
 
 impl ClusterProblem {
     /// Creates the problem of a member, or of the whole cluster.
     pub fn new(member: Option<NodeId>, code: &'static str, detail: String, hint: String) -> Self {
-        Self { member, code, detail, hint }
+        Self { member, code, detail, hint, step_and_command: None }
+    }
+
+    /// Ends the hint with a command.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_command(self, command: Option<&str>) -> Self {
+        let Some(command) = command else { return self };
+        let hint = format!("{}: {command}", self.hint);
+        Self { hint, step_and_command: Some((self.hint, command.to_owned())), ..self }
+    }
+
+    /// Returns the hint without its command, and the command.
+    #[doc(hidden)]
+    pub fn step_and_command(&self) -> (&str, Option<&str>) {
+        match &self.step_and_command {
+            Some((step, command)) => (step, Some(command)),
+            None => (&self.hint, None),
+        }
     }
 }

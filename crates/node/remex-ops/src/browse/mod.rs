@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use remex_input::hint::for_http;
 use remex_model::auth::Verb;
 use remex_model::{
     Consistency, Error, ErrorCode, Item, Key, KeyRange, List, Moment, Order, ReadOptions, Revision,
@@ -72,7 +73,7 @@ impl Browse {
         if !self.delimiter.is_empty() && *range != KeyRange::prefix(range.start.clone()) {
             let detail = "a listing with a delimiter needs a prefix, not a start and an end";
             return Err(Error::new(ErrorCode::BadRequest, detail)
-                .hint("select the keys with the parameter `prefix`"));
+                .hint(for_http("select the keys with the parameter `prefix`")));
         }
         Ok(())
     }

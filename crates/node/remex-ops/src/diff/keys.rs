@@ -138,9 +138,12 @@ impl From<PastChange> for KeyDifference {
         let is_lost = previous.is_none() && record.as_ref().is_none_or(|it| it.version > 1);
         let mut result = Self::from(ChangedKey { key, old: previous, new: record });
         if is_lost {
-            let summary = &mut result.difference.summary;
-            *summary = match summary.strip_prefix("added: ") {
-                Some(value) => format!("set: {value} (the previous value is no longer stored)"),
+            let Difference { summary, notes, added, .. } = &mut result.difference;
+            *summary = match added {
+                Some(value) => {
+                    let notes: String = notes.iter().flat_map(|note| ["; ", note]).collect();
+                    format!("set: {value}{notes} (the previous value is no longer stored)")
+                }
                 None => "removed (the value is no longer stored)".to_owned(),
             };
             if result.change == ChangeType::Added {

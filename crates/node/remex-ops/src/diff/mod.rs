@@ -61,6 +61,8 @@ pub struct Difference {
     pub is_truncated: bool,
     /// The changes that are not visible in the detail, such as another lease or a final line break. The summary has them too.
     pub notes: Vec<String>,
+    /// The part of the summary that describes an added value.
+    added: Option<String>,
 }
 
 impl Difference {
@@ -139,6 +141,7 @@ pub fn between(old: Option<&Value>, new: Option<&Value>) -> Difference {
     } else {
         compare_bytes(bytes)
     };
+    let added = (old.is_none() && new.is_some()).then(|| summary.clone());
     let summary = match (old, new) {
         (None, Some(_)) => format!("added: {summary}"),
         (Some(_), None) => format!("removed: {summary}"),
@@ -147,7 +150,7 @@ pub fn between(old: Option<&Value>, new: Option<&Value>) -> Difference {
         _ => summary,
     };
     let (is_json, is_truncated) = (matches!(detail, Detail::Json(_)), budget.is_truncated);
-    let mut difference = Difference { summary, detail, is_truncated, notes: Vec::new() };
+    let mut difference = Difference { summary, detail, is_truncated, notes: Vec::new(), added };
     if bytes[0] != bytes[1]
         && let Some([before, Some(after)]) = both(bytes, as_text)
     {

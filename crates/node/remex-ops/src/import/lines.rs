@@ -1,10 +1,12 @@
 //! Reads an export of Remex. A tool such as `jq` may have indented its objects, or put them into a list.
 
+use std::collections::BTreeMap;
 use std::io::{BufRead, Read};
 
 use remex_input::text::Cause;
 use remex_model::{Error, ErrorCode};
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 
 use super::entry::{Entry, Mark, invalid, located, without_position};
@@ -118,11 +120,16 @@ fn parse_formatted(object: &RawValue, number: u64) -> Result<(Entry, Mark), Erro
     Entry::parse(json.compact().as_bytes(), number)
 }
 
+fn is_listing(object: &str) -> bool {
+    let fields = serde_json::from_str::<BTreeMap<String, IgnoredAny>>(object);
+    fields.is_ok_and(|fields| fields.contains_key("items"))
+}
+
 /// Adds advice if the first object shows that the input is not an export.
 fn advise(mut error: Error, object: &str, number: u64) -> Error {
     let advice = match number {
         1 if !object.contains("key") => "to store a file as one value, use: remex put KEY @FILE",
-        1 if error.detail.contains("`items`") => "to import a listing, use: jq -c '.items[]'",
+        1 if is_listing(object) => "to import a listing, use: jq -c '.items[]'",
         _ => return error,
     };
     error.hint = error.hint.take().map(|hint| format!("{hint}; {advice}"));

@@ -165,7 +165,7 @@ async fn add_pruned<T: Target>(
             let detail =
                 format!("the prefix {prefix} ends without a slash, so pruning would delete {key}");
             return Err(Error::new(ErrorCode::Conflict, detail)
-                .hint("add the slash to the prefix; to delete such keys too, use: remex del"));
+                .hint("add the slash to the prefix; to delete such keys too, use: remex del KEY"));
         }
         // The directory may have a file for this key, which the import has skipped.
         let is_skipped = is_directory && is_hidden(key.as_bytes().get(start..).unwrap_or_default());

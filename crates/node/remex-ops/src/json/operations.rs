@@ -32,7 +32,7 @@ enum Action<'a> {
 /// Parses all operations of a patch.
 pub(super) fn parse(patch: Json<'_>) -> Result<Vec<Operation<'_>>, ExtendedError> {
     if !patch.is_array() {
-        let detail = format!("a JSON patch is an array, but this is {}", patch.describe());
+        let detail = format!("a JSON patch is an array, but this is {}", patch.kind());
         return Err(invalid(detail).into());
     }
     let parse = |(position, json)| Operation::parse(json).map_err(|it| at(position, it.into()));
@@ -62,7 +62,7 @@ fn invalid(detail: impl Into<String>) -> Error {
 impl<'a> Operation<'a> {
     fn parse(json: Json<'a>) -> Result<Self, Error> {
         if !json.is_object() {
-            return Err(invalid(format!("it is {}, not an object", json.describe())));
+            return Err(invalid(format!("it is {}, not an object", json.kind())));
         }
         let members = json.members();
         if members.len() < children(json.0).count() {
@@ -117,7 +117,7 @@ impl<'a> Document<'a, '_> {
         self.check_depth(path, &node)?;
         let work = &mut self.work;
         let parent = self.root.descend(path, parents.len(), work)?;
-        let kind = parent.original().describe();
+        let kind = parent.original().kind();
         let missing = || failed(path.explain_missing(parents.len(), kind));
         let container = parent.open(work)?.ok_or_else(missing)?;
         let length = container.entries.len();

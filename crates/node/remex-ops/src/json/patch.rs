@@ -8,6 +8,7 @@ use remex_model::{Error, ErrorCode, ExtendedError};
 use super::number::{DIGITS_MAX, Decimal};
 use super::pointer::shorten;
 use super::tree::{Entry, Node, Work, failed};
+use super::value::Kind;
 use super::{Json, Member, Pointer, layout, operations};
 
 const EMPTY_OBJECT: Json<'static> = Json("{}");
@@ -159,8 +160,8 @@ fn find_or_create<'a, 'b>(
 
 fn add(stored: Json<'_>, amount: &Decimal, path: &Pointer) -> Result<String, ExtendedError> {
     Decimal::parse(stored.0).and_then(|number| number.add(amount)).ok_or_else(|| {
-        failed(match stored.describe() {
-            "a number" => format!("the sum would have more than {DIGITS_MAX} digits"),
+        failed(match stored.kind() {
+            Kind::Number => format!("the sum would have more than {DIGITS_MAX} digits"),
             other => format!("{} is {other}, not a number", path.describe()),
         })
     })

@@ -5,7 +5,7 @@ use std::fmt;
 use remex_model::{Error, ErrorCode, ExtendedError, Reason, Value};
 
 use super::scan::{children, split_head, split_space};
-use super::value::unquote;
+use super::value::{Kind, unquote};
 use super::{DEPTH_MAX, Json};
 use crate::compute::compute;
 
@@ -71,7 +71,7 @@ impl Pointer {
                 true => children.filter(|it| unquote(split_head(it.head).1) == **token).last(),
                 false => index(token).and_then(|index| children.nth(index)),
             };
-            let missing = || not_found(self.explain_missing(depth, part.describe()));
+            let missing = || not_found(self.explain_missing(depth, part.kind()));
             part = Json(child.ok_or_else(missing)?.value);
         }
         // The last line of a part has the indentation of its first line.
@@ -79,13 +79,13 @@ impl Pointer {
         Ok(Value::json(part.0.replace(&format!("\n{indent}"), "\n")))
     }
 
-    /// Describes that the token at `depth` selects nothing. `parent` is the [type](Json::describe) of its parent.
-    pub(super) fn explain_missing(&self, depth: usize, parent: &str) -> String {
+    /// Describes that the token at `depth` selects nothing. `parent` is the type of its parent.
+    pub(super) fn explain_missing(&self, depth: usize, parent: Kind) -> String {
         let start = |length| Self { tokens: self.tokens.iter().take(length).cloned().collect() };
         let missing = format!("{} does not exist", start(depth + 1).describe());
         match parent {
-            "an object" => missing,
-            "an array" => format!("{missing}: the array has no such index"),
+            Kind::Object => missing,
+            Kind::Array => format!("{missing}: the array has no such index"),
             scalar => format!("{missing}: {} is {scalar}", start(depth).describe()),
         }
     }

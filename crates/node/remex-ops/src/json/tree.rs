@@ -174,7 +174,7 @@ impl<'a> Node<'a> {
         depth: usize,
         work: &mut Work,
     ) -> Result<(&mut Container<'a>, usize), ExtendedError> {
-        let parent = self.original().describe();
+        let parent = self.original().kind();
         let missing = || failed(pointer.explain_missing(depth, parent));
         let container = self.open(work)?.ok_or_else(missing)?;
         let position = container.find(&pointer.tokens[depth], work)?.ok_or_else(missing)?;

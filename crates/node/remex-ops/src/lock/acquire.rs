@@ -4,6 +4,7 @@ use std::future::pending;
 use std::pin::{Pin, pin};
 use std::time::{Duration, Instant};
 
+use remex_input::hint;
 use remex_model::{
     Caller, Command, Error, ErrorCode, ErrorKind, Predicate, Revision, Value, Write, WriteResult,
     Written, new_lease_id,
@@ -108,10 +109,11 @@ pub async fn acquire(
         removal: None,
     };
     let (client, result) = oneshot::channel();
-    tokio::spawn(async move {
+    let running = Box::pin(async move {
         attempt.run(client, shutdown).await;
         drop(permit);
     });
+    tokio::spawn(hint::Reader::current().scope(running));
     result.await.unwrap_or_else(|_closed| {
         Err(Error::new(ErrorCode::Internal, "the task that takes the lock has failed"))
     })

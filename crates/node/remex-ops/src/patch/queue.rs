@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use remex_input::hint::Reader;
 use remex_model::auth::Verb;
 use remex_model::{
     Consistency, Error, ErrorCode, ExtendedError, Key, KeyRange, Outcome, RefusalCause, Revision,
@@ -115,7 +116,9 @@ impl PatchQueues {
         };
         let (sender, receiver) = mpsc::channel(QUEUED_MAX);
         queues.insert(key.clone(), sender);
-        drop(tokio::spawn(self.clone().serve(key, first, receiver)));
+        // The requests of a round share its errors, so all get the words for the first one.
+        let serving = Box::pin(self.clone().serve(key, first, receiver));
+        drop(tokio::spawn(Reader::current().scope(serving)));
         Ok(())
     }
 

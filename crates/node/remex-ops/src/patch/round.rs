@@ -7,6 +7,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
+use remex_input::hint::Hint::IdempotencyKey;
+use remex_input::hint::for_http;
 use remex_model::{
     Base, Command, Consistency, Error, ErrorCode, ExtendedCommand, ExtendedError, Failure, Get,
     GetResponse, Key, Outcome, ReadOptions, Reason, Refusal, Revision, Value, Write, Written,
@@ -261,7 +263,9 @@ fn is_stored_failure(outcome: &Outcome) -> bool {
 }
 
 fn failed_before() -> ExtendedError {
-    Reason::PatchFailed
-        .error("an earlier attempt with the same idempotency key has failed")
-        .hint("to apply the patch to the current value, send it with a new idempotency key")
+    Reason::PatchFailed.error("an earlier attempt with the same idempotency key has failed").hint(
+        for_http(format!(
+            "to apply the patch to the current value, send it with a new {IdempotencyKey}"
+        )),
+    )
 }

@@ -29,6 +29,7 @@ pub use self::saved::SavedKeys;
 use crate::Call;
 use crate::diff::{KeyDifference, describe, resolve_up_to};
 use crate::guarded::{ATTEMPTS_MAX, Request};
+use crate::history::retention_hint;
 use crate::side_effects::SideEffects;
 
 /// A request to give keys their earlier state.
@@ -182,9 +183,10 @@ async fn execute(
         // Only the very first read counts for the rate limit of the caller.
         let reader = if attempts == 1 { call } else { &follow_up };
         let plan = prepare(reader, revert, saved, &mut result).await;
-        let plan = match plan.map_err(with_oldest_target) {
+        let plan = match plan {
             Ok(plan) => plan,
             Err(error) => {
+                let error = with_oldest_target(&follow_up, &revert.range, error).await;
                 // This may be the retry of a revert that has succeeded, although its history has expired since. The
                 // caller must then get that success.
                 let written = request.earlier_attempt(&follow_up, error).await?;
@@ -221,15 +223,21 @@ async fn execute(
     }
 }
 
-/// Replaces the advice for a read before the stored history. The part about the settings stays.
-fn with_oldest_target(error: Error) -> Error {
+/// Replaces the advice for a read before the stored history by advice for a revert.
+async fn with_oldest_target(call: &Call, range: &KeyRange, error: Error) -> Error {
     let Some(oldest) = error.revision.filter(|_| error.code == ErrorCode::Compacted) else {
         return error;
     };
-    let hint = error.hint.as_deref().unwrap_or_default();
-    let settings = hint.find("; ").map_or("", |start| &hint[start..]);
-    let hint = format!("revert to revision {oldest} or a later one{settings}");
-    error.hint(hint)
+    // The error does not say which setting has ended the history, but the last page of the history does.
+    let mut last_page = ReadHistory::default();
+    last_page.range = range.clone();
+    last_page.start = Some(HistoryPosition { revision: Revision(0), after: None });
+    let end = call.history(last_page, Consistency::Stale).await.ok().and_then(|page| page.end);
+    let settings = match end {
+        Some(end) if end.revision == oldest && !end.is_forgotten => retention_hint(&end),
+        Some(_) | None => String::new(),
+    };
+    error.hint(format!("revert to revision {oldest} or a later one{settings}"))
 }
 
 /// Plans the revert, and describes it in `result`. After an error, `result` keeps what was known by then.

@@ -6,7 +6,8 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use remex_input::option_names::OptionNames;
+use remex_input::hint::Hint::TlsOptions;
+use remex_input::hint::NodeOption::RequireClientCert;
 use remex_tls::{EXPIRY_WARNING_DAYS, NodeTls, PeerSecret, days_until};
 
 use crate::Config;
@@ -57,11 +58,11 @@ impl Protection {
     pub(crate) const ALL: &[Self] = &[Self::Tls, Self::PeerSecret, Self::ClientCert];
 
     /// Returns the option of the server that turns the protection on.
-    pub(crate) fn option(self) -> &'static str {
+    pub(crate) fn option(self) -> String {
         match self {
-            Self::Tls => "--tls DIR (or --cert, --key and --cacert)",
-            Self::PeerSecret => "--peer-secret-file FILE",
-            Self::ClientCert => "--require-client-cert",
+            Self::Tls => TlsOptions.to_string(),
+            Self::PeerSecret => "--peer-secret-file FILE".to_owned(),
+            Self::ClientCert => RequireClientCert.to_string(),
         }
     }
 
@@ -108,9 +109,6 @@ pub struct SecurityOptions {
     pub client_addresses: Vec<SocketAddr>,
     /// The addresses at which it accepts clients without TLS, or other nodes without TLS and without a peer secret.
     pub plain_addresses: Vec<SocketAddr>,
-    /// The options that the advice of the running node names, if the program has the command line of another store.
-    #[doc(hidden)]
-    pub option_names: OptionNames,
     /// Whether this node, as the leader, lets a removed member join again only after an operator has added it, as in etcd.
     #[doc(hidden)]
     pub refuses_removed_members: bool,

@@ -4,6 +4,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
 use remex_consensus::Config as CoreConfig;
+use remex_input::hint::NodeOption::{Heartbeat, Join, PeerTimeout, Wait};
 use remex_log::{Options as LogOptions, Owner};
 use remex_model::{Limits, NodeId, SettingId, majority};
 
@@ -163,37 +164,36 @@ fn check_forming(config: &Config) -> Result<(), String> {
     let nodes = config.join.len();
     if let Some(expect) = config.expect.filter(|expect| 2 * expect <= nodes) {
         return Err(format!(
-            "--expect {expect} is too low for {nodes} addresses in --join: two groups of nodes \
+            "--expect {expect} is too low for {nodes} addresses in {Join}: two groups of nodes \
              could create two clusters; use --expect {nodes}"
         ));
     }
     if let Some(expect) = config.expect.filter(|expect| *expect < nodes && !config.first_start) {
         return Err(format!(
-            "--expect {expect} is less than the {nodes} addresses in --join: {expect} nodes that \
+            "--expect {expect} is less than the {nodes} addresses in {Join}: {expect} nodes that \
              have lost their disks could create an empty cluster; use --expect {nodes}. If this \
              cluster has never run before, add --first-start, and after the first start replace \
              --expect {expect} --first-start with --expect {nodes}"
         ));
     }
     if config.first_start && config.join.is_empty() && !config.wait {
-        return Err("--first-start needs --join with the peer addresses of all nodes".to_owned());
+        return Err(format!("--first-start needs {Join} with the peer addresses of all nodes"));
     }
     check_outsider(config)?;
     if config.expect.is_some() && config.join.is_empty() {
-        return Err("--expect needs --join with the peer addresses of all nodes".to_owned());
+        return Err(format!("--expect needs {Join} with the peer addresses of all nodes"));
     }
     if config.expect == Some(0) {
         return Err("--expect must be at least 1".to_owned());
     }
     if config.wait_after_removal && !config.wait {
-        return Err("--wait-after-removal requires --wait".to_owned());
+        return Err(format!("--wait-after-removal requires {Wait}"));
     }
     if config.wait && !config.join.is_empty() {
-        return Err(
-            "--wait and --join exclude each other: with --wait, the node joins only after \
-            an invitation; use one of them"
-                .to_owned(),
-        );
+        return Err(format!(
+            "{Wait} and {Join} exclude each other: with {Wait}, the node joins only after an \
+             invitation; use one of them"
+        ));
     }
     Ok(())
 }
@@ -210,9 +210,9 @@ fn check_outsider(config: &Config) -> Result<(), String> {
         return Ok(());
     }
     Err(format!(
-        "--expect {expect} of {listed} addresses in --join is too low, because none of them is \
+        "--expect {expect} of {listed} addresses in {Join} is too low, because none of them is \
          the address of this node ({own}): two nodes outside of the list could create two \
-         clusters; add this node to --join"
+         clusters; add this node to {Join}"
     ))
 }
 
@@ -241,9 +241,9 @@ fn check_pace(config: &Config) -> Result<(), String> {
     }
     if heartbeat_ms.saturating_mul(3) > election_timeout_ms {
         return Err(format!(
-            "the election timeout ({election_timeout_ms} ms) must be at least three heartbeats (of \
-             {heartbeat_ms} ms), or every late heartbeat starts an election; raise \
-             --election-timeout or lower --heartbeat"
+            "the election timeout ({election_timeout_ms} ms) must be at least three heartbeats \
+             (of {heartbeat_ms} ms), or every late heartbeat starts an election; raise \
+             --election-timeout or lower {Heartbeat}"
         ));
     }
     if election_timeout_ms > max_ms {
@@ -262,13 +262,13 @@ fn check_peers(config: &Config) -> Result<(), String> {
     if peer_timeout_ms <= heartbeat_ms {
         return Err(format!(
             "the peer timeout ({peer_timeout_ms} ms) must be longer than a heartbeat \
-             ({heartbeat_ms} ms); raise --peer-timeout or lower --heartbeat"
+             ({heartbeat_ms} ms); raise {PeerTimeout} or lower {Heartbeat}"
         ));
     }
     if peer_timeout_ms > max_ms {
         return Err(format!(
             "a peer timeout of {peer_timeout_ms} ms is too long to detect a failed peer; use at \
-             most {max_ms} ms for --peer-timeout"
+             most {max_ms} ms for {PeerTimeout}"
         ));
     }
     if config.forward_timeout_ms == Some(0) {

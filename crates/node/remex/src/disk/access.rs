@@ -4,6 +4,7 @@
 use std::io;
 use std::path::Path;
 
+use remex_input::hint::NodeOption::DataDir;
 use remex_input::lookup::{self, Inaccessible, Need};
 
 use crate::disk::data_directory::{DEFAULTS, RESTORED, prior_use, read_identity};
@@ -50,11 +51,11 @@ pub(super) fn check_access(path: &Path, need: Need) -> Result<(), Inaccessible> 
 pub(crate) fn check_unused(path: &Path, data_dirs: &DataDirs) -> Result<(), OpenError> {
     let has_data = |part| holds_anything(&data_dirs.folder(part));
     let remedy = if lookup::exists(&path.join(RECOVERING))? {
-        "a recovery was interrupted, so run `remex cluster recover` again"
+        "a recovery was interrupted, so run `remex cluster recover` again".to_owned()
     } else if lookup::exists(&path.join(RESTORED))? {
-        "a restore was interrupted, so repeat it with an empty directory"
+        "a restore was interrupted, so repeat it with an empty directory".to_owned()
     } else if has_data(DataPart::Log)? || has_data(DataPart::Engine)? {
-        "restore this file from a backup, or use another --data-dir"
+        format!("restore this file from a backup, or use another {DataDir}")
     } else {
         return Ok(());
     };

@@ -5,6 +5,7 @@
 use std::io;
 use std::path::Path;
 
+use remex_input::hint::NodeOption::SecurityTransition;
 use remex_input::lookup;
 
 use crate::config::security::{ClientPort, Protection, SecurityOptions};
@@ -193,7 +194,7 @@ impl Protections {
             .map(|&it| match now.level(it) {
                 Level::Off => (it.description(), format!("add {}", it.option())),
                 Level::Optional | Level::Required => {
-                    (it.description(), "remove --security-transition".to_owned())
+                    (it.description(), format!("remove {SecurityTransition}"))
                 }
             })
             .unzip();

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use remex_input::hint::NodeOption::{Name, SecurityTransition};
 use remex_model::{Error, ErrorCode, check_node_name};
 use remex_tls::{Authority, JoinToken, Subject, VALIDITY};
 
@@ -39,7 +40,7 @@ impl CertificateIssuer {
         if self.local.security.transition && matches!(request, CaRequest::CreateToken { .. }) {
             let detail = "this node creates no join tokens while it accepts clients without TLS";
             return Err(Error::new(ErrorCode::Conflict, detail)
-                .hint("restart the node without --security-transition"));
+                .hint(format!("restart the node without {SecurityTransition}")));
         }
         let replica = self.local.running_replica().ok_or_else(unavailable)?;
         let cluster = &replica.cluster;
@@ -135,7 +136,7 @@ impl CertificateIssuer {
             if is_alive || member.id == cluster.local_member.id {
                 let detail = format!("the cluster already has a member {name}, which is running");
                 return Err(Error::new(ErrorCode::MemberExists, detail)
-                    .hint("choose another --name; to replace the member, stop it first"));
+                    .hint(format!("choose another {Name}; to replace the member, stop it first")));
             }
             if !cluster.has_observed_peers() {
                 let detail = format!("the cluster does not know yet whether {name} is running");

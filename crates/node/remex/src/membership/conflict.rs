@@ -15,6 +15,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use remex_input::hint::Hint::{EmptyData, JoinList};
 use remex_model::{ClusterId, ClusterView, Error, ErrorCode, Member};
 use remex_replica::{Fatal, Step};
 
@@ -126,7 +127,7 @@ impl ConflictDetector {
                     .is_ok_and(|found| found.member.id == from.node.id);
         }
         if !is_listed || node_cluster == replica.cluster.id {
-            return no("the --join list of this node does not contain the other node");
+            return no(&format!("the {JoinList} of this node does not contain the other node"));
         }
         if Pristine::find(&replica.cluster.status).await == Pristine::Yes {
             return no("this node has no data and joins the cluster of the other node");
@@ -179,10 +180,9 @@ impl ConflictDetector {
             false => ("has data of", ""),
         };
         format!(
-            "this node ({own}) {origin} cluster {own_cluster}, but {name} at {peer_address} in its \
-             --join list has data of cluster {node_cluster}{cause}; {}; to \
-             copy the data of a node before that, run while only its cluster runs: remex snapshot \
-             save FILE -e URL",
+            "this node ({own}) {origin} cluster {own_cluster}, but {name} at {peer_address} in \
+             its {JoinList} has data of cluster {node_cluster}{cause}; {}; to copy the data of a \
+             node before that, run while only its cluster runs: remex snapshot save FILE -e URL",
             describe_choices(&own)
         )
     }
@@ -191,8 +191,8 @@ impl ConflictDetector {
 fn describe_choices(stopped: &str) -> String {
     format!(
         "to keep the data of {stopped}, stop all other nodes, start {stopped} first, and once it \
-         runs, start each of the others with an empty --data-dir, which drops their writes; to keep \
-         their data instead, start {stopped} with an empty --data-dir"
+         runs, start each of the others with {EmptyData}, which drops their writes; to keep their \
+         data instead, start {stopped} with {EmptyData}"
     )
 }
 

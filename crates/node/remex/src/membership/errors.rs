@@ -1,12 +1,9 @@
 //! The errors for a node that cannot become a member.
 
+use remex_input::hint::Hint::{EmptyDataAndWait, Rejoin};
 use remex_model::{ClusterId, Error, ErrorCode};
 
 use crate::OpenError;
-
-/// Tells how a removed node can join a cluster again.
-pub(crate) const REJOIN: &str = "to let this node join again, start it with an empty --data-dir \
-    and --join, or start it with --wait and add it as a new member";
 
 pub(crate) fn internal_error(error: OpenError) -> Error {
     Error::new(ErrorCode::Internal, error.to_string())
@@ -19,14 +16,13 @@ pub(crate) fn other_cluster_error(name: &str, node_cluster: ClusterId, other: Cl
          of cluster {other}"
     );
     Error::new(ErrorCode::OtherCluster, detail).hint(format!(
-        "if the data of cluster {node_cluster} is not needed, stop {name} and start it with an \
-         empty --data-dir and --wait; otherwise save it before you stop {name}: remex snapshot \
-         save FILE"
+        "if the data of cluster {node_cluster} is not needed, stop {name} and start it with \
+         {EmptyDataAndWait}; otherwise save it before you stop {name}: remex snapshot save FILE"
     ))
 }
 
 /// Returns the error for a node that was removed from its cluster.
 pub(crate) fn removed_error(name: &str, from: ClusterId) -> Error {
     let detail = format!("{name} was permanently removed from cluster {from}");
-    Error::new(ErrorCode::Conflict, detail).hint(REJOIN)
+    Error::new(ErrorCode::Conflict, detail).hint(Rejoin.to_string())
 }

@@ -3,11 +3,11 @@
 use std::ops::Deref;
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use remex_input::hint::Hint::Rejoin;
 use remex_model::{ClusterId, Member};
 use remex_replica::Fatal;
 use tokio::sync::watch;
 
-use super::errors::REJOIN;
 use crate::OpenError;
 use crate::disk::data_directory::Directory;
 use crate::disk::identity::{Identity, Phase};
@@ -99,7 +99,7 @@ impl StoredIdentity {
             None => Ok(()),
         };
         match stored {
-            Ok(()) => Fatal::Removed(format!("{reason}; {REJOIN}")),
+            Ok(()) => Fatal::Removed(format!("{reason}; {Rejoin}")),
             Err(error) => Fatal::Failed(error.to_string()),
         }
     }

@@ -50,7 +50,7 @@ impl MembershipParts {
         rules: Arc<NodeRules>,
         measurements: Arc<Measurements>,
     ) -> Self {
-        let SecurityOptions { option_names, refuses_removed_members, .. } = *options;
+        let SecurityOptions { refuses_removed_members, .. } = *options;
         let node = || Arc::clone(&local);
         let restored =
             Arc::new(Restored::new(Arc::clone(&local.directory), config, &local.peer_address));
@@ -59,11 +59,10 @@ impl MembershipParts {
         let join = config.join.clone();
         let conflicts =
             ConflictDetector::new(node(), Arc::clone(&invitations), Arc::clone(&restored), join);
-        let joiner =
-            Joiner::new(node(), Arc::clone(&invitations), Arc::clone(&claims), option_names);
+        let joiner = Joiner::new(node(), Arc::clone(&invitations), Arc::clone(&claims));
         Self {
             joiner,
-            leader: LeaderClient::new(node(), option_names),
+            leader: LeaderClient::new(node()),
             certificates: CertificateIssuer::new(node(), rules),
             conflicts: Arc::new(conflicts),
             restored,

@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 
+use remex_input::hint::NodeOption::Join;
 use remex_input::shell::quoted;
 use remex_model::monitor::Finding;
 use remex_model::{ClusterView, MemberView};
@@ -118,15 +119,16 @@ pub(super) fn add_voter(
     node: &NodeContext,
     member: &MemberView,
     view: &ClusterView,
-) -> (&'static str, String) {
+) -> (String, String) {
     if node.config.security.tls.as_ref().is_some_and(|tls| tls.is_foreign()) {
         let step = "To add a voter, start a node with the same kind of certificates, \
             --initial-cluster-state existing, and itself and the members in --initial-cluster. To \
             list the members:";
-        return (step, "remex cluster members".to_owned());
+        return (step.to_owned(), "remex cluster members".to_owned());
     }
     if node.config.security.tls.is_some() {
-        let step = "To add a voter, create a token for its options --join and --token-file:";
+        let step =
+            format!("To add a voter, create a token for its options {Join} and --token-file:");
         return (step, "remex cluster join-token".to_owned());
     }
     let is_free = |name: &String| view.members.iter().all(|member| member.name != *name);
@@ -147,7 +149,7 @@ pub(super) fn add_voter(
     let secret = if has_secret { " --peer-secret-file peer-secret" } else { "" };
     let join = quoted(address);
     (
-        step,
+        step.to_owned(),
         format!("remex serve --name {name} --data-dir remex-{name} {listen} --join {join}{secret}"),
     )
 }

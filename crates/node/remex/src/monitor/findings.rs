@@ -78,9 +78,14 @@ pub(super) fn examine(
     examination
 }
 
-/// Turns a part of a message into a sentence. The name of a member keeps its spelling.
+/// Turns a part of a message into a sentence.
 fn sentence(text: &str, view: &ClusterView) -> String {
-    let mut text = format!("{text}.");
+    capitalized(text, view) + "."
+}
+
+/// The name of a member keeps its spelling.
+fn capitalized(text: &str, view: &ClusterView) -> String {
+    let mut text = text.to_owned();
     let is_name = |word| view.members.iter().any(|member| member.name == word);
     if !text.split([' ', ',']).next().is_some_and(is_name)
         && let Some(first) = text.get_mut(..1)
@@ -93,18 +98,15 @@ fn sentence(text: &str, view: &ClusterView) -> String {
 fn of_problem(problem: &ClusterProblem, view: &ClusterView) -> Option<Finding> {
     let (code, cause) = (problem.code, sentence(&problem.detail, view));
     let member = view.members.iter().find(|member| Some(member.id) == problem.member);
-    let (hint, command) = match problem.hint.split_once(": remex ") {
-        Some((hint, command)) => (hint, Some(format!("remex {command}"))),
-        None => (problem.hint.as_str(), None),
-    };
-    let hint = sentence(hint, view);
+    let (advice, command) = problem.step_and_command();
+    let advice = capitalized(advice, view);
     // An operator in a hurry pastes the fix, so a command that cannot be undone is only named.
     let (step, fix) = match (command, member) {
         (Some(command), _) if code == "quorum_lost" => (
-            format!("{} `{command}`. To wait for the quorum:", hint.trim_end_matches('.')),
+            format!("{advice} `{command}`. To wait for the quorum:"),
             "remex health --wait".to_owned(),
         ),
-        (Some(command), _) => (format!("{}:", hint.trim_end_matches('.')), command),
+        (Some(command), _) => (format!("{advice}:"), command.to_owned()),
         (None, Some(member)) if code == "disk_hangs" => {
             return Some(disk_hangs(member, &cause, view));
         }
@@ -112,13 +114,13 @@ fn of_problem(problem: &ClusterProblem, view: &ClusterView) -> Option<Finding> {
         (None, Some(_)) if code == "unreachable" && view.quorum.is_lost() => return None,
         (None, Some(member)) if matches!(code, "unreachable" | "no_data") => (
             format!(
-                "{hint} Only if it is lost permanently, run `{}`. To wait until it is ready:",
+                "{advice}. Only if it is lost permanently, run `{}`. To wait until it is ready:",
                 member_command("remove", member, view)
             ),
             wait_command(member),
         ),
         (None, member) => (
-            format!("{hint} Then wait until the node is ready:"),
+            format!("{advice}. Then wait until the node is ready:"),
             member.map_or("remex health --wait".to_owned(), wait_command),
         ),
     };
@@ -177,10 +179,7 @@ fn without_margin(node: &NodeContext, cluster: &LiveCluster) -> Option<Finding> 
         (None, Some(learner)) => {
             ("To make a learner a voter:".to_owned(), member_command("promote", learner, view))
         }
-        (None, None) => {
-            let (step, fix) = add_voter(node, voters.first()?, view);
-            (step.to_owned(), fix)
-        }
+        (None, None) => add_voter(node, voters.first()?, view),
     };
     let detail = format!("{summary}. One more failure stops all writes. {step}");
     let title = "The cluster cannot lose another voter";

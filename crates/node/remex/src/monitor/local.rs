@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use remex_consensus::{BatchClock, Role};
+use remex_input::hint::NodeOption;
 use remex_input::shell::quoted;
 use remex_input::size;
 use remex_model::monitor::{Finding, MemberState};
@@ -70,9 +71,6 @@ pub(super) fn report(monitor: &Monitor, view: &ClusterView, since: u64) -> NodeR
         report.findings.extend(refusals::findings(monitor));
         report.findings.extend(security::findings(node, own, view));
         report.findings.extend(backups::of_member(monitor, &own.name));
-        for finding in &mut report.findings {
-            finding.detail = node.security_options.option_names.translate(&finding.detail);
-        }
     }
     report
 }
@@ -153,9 +151,10 @@ fn slow_disk(
     };
     // The time is rounded, so that the finding does not change each second.
     let (part, ms) = (disk.part, millis(sync) / 10 * 10);
+    let option = NodeOption::render_setting(&format!("{part}-dir"));
     let detail = format!(
         "A sync on the disk of its {part} takes {ms} ms or more, and writes wait for syncs. Stop \
-         other programs that use this disk, or move the {part} with --{part}-dir. {step}"
+         other programs that use this disk, or move the {part} with {option}. {step}"
     );
     let title = format!("The disk of {name} is slow");
     Some(Check::DiskSpeed.finding("disk_slow", Some(name), title, detail, fix))

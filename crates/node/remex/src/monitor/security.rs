@@ -5,6 +5,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use remex_input::address::Address;
+use remex_input::hint::Hint::RestartWithTls;
+use remex_input::hint::NodeOption::SecurityTransition;
 use remex_input::shell::quoted;
 use remex_model::monitor::Finding;
 use remex_model::{ClusterView, Context, MemberView};
@@ -95,12 +97,13 @@ fn expiring_ca(tls: &NodeTls) -> Option<Finding> {
 fn without_tls(node: &NodeContext, own: &MemberView, view: &ClusterView) -> Option<Finding> {
     let (name, address) = (&own.name, node.security_options.open_without_tls(&node.config)?);
     let (step, fix) = if node.config.security.transition && node.config.security.tls.is_some() {
-        let step = "Once all nodes and clients use TLS, restart it without --security-transition, \
-                    and wait until it is ready:";
+        let step = format!(
+            "Once all nodes and clients use TLS, restart it without {SecurityTransition}, and wait \
+         until it is ready:"
+        );
         (step, wait_command(own))
     } else {
-        let step = "Create certificates with this command. Then restart each node with --tls \
-                    remex-tls --security-transition, and once more without the last option:";
+        let step = format!("Create certificates with this command. Then {RestartWithTls}:");
         (step, format!("remex cert init{}", view.members.iter().map(subject).collect::<String>()))
     };
     let detail = format!(

@@ -93,8 +93,10 @@ pub(crate) fn problems(node: &NodeContext) -> Vec<ClusterProblem> {
         |(member, part): &(&Member, VotingRole)| !member.is_pending() || part.is_voter();
     let members = membership.members().filter(is_expected).filter_map(|(member, _)| {
         let (id, obstacle) = (member.id, cluster.obstacle(member.id)?);
-        let (code, hint) = (obstacle.cause.code(), obstacle.cause.hint(&cluster.name(id)));
-        Some(ClusterProblem::new(Some(id), code, obstacle.detail, hint))
+        let cause = obstacle.cause;
+        let step = cause.step(&cluster.name(id));
+        let problem = ClusterProblem::new(Some(id), cause.code(), obstacle.detail, step);
+        Some(problem.with_command(cause.command()))
     });
     let restored = node.membership.restored.check(&membership).err().map(|error| {
         ClusterProblem::new(None, "not_ready", error.detail, error.hint.unwrap_or_default())

@@ -1,5 +1,7 @@
 //! Compares the configuration of a node with its identity and its certificate. No check changes a file.
 
+use remex_input::hint::Hint::{JoinMember, Rejoin};
+use remex_input::hint::NodeOption::{DataDir, Name};
 use remex_input::lookup;
 use remex_input::shell::quoted;
 
@@ -10,7 +12,6 @@ use crate::disk::data_directory::{RESTORED, read_identity};
 use crate::disk::identity::{Identity, Phase};
 use crate::disk::protections::Protections;
 use crate::membership::changes::naming::is_unnamed;
-use crate::membership::errors::REJOIN;
 use crate::{Config, OpenError};
 
 /// Runs the checks of a start that need no lock, so the node may be running.
@@ -60,14 +61,14 @@ pub(super) fn check_identity(config: &Config, identity: &Identity) -> Result<(),
     {
         return Err(OpenError::Identity(format!(
             "the data directory {} belongs to node {own} ({id}), not to {name}; start it with \
-             --name {own}, or choose another --data-dir",
+             {Name} {own}, or choose another {DataDir}",
             config.data_dir.display(),
         )));
     }
     check_certificate(config, own)?;
     match phase {
         Phase::Removed { cluster } if !config.wait => Err(OpenError::Removed(format!(
-            "this node ({own}, {id}) was removed from cluster {cluster}; {REJOIN}"
+            "this node ({own}, {id}) was removed from cluster {cluster}; {Rejoin}"
         ))),
         _ => Ok(()),
     }
@@ -82,8 +83,8 @@ pub(super) fn check_ca_has_no_cluster(config: &Config) -> Result<(), OpenError> 
         return Ok(());
     }
     Err(OpenError::Config(format!(
-        "this node has no data, but its CA belongs to an existing cluster; add --join with the peer \
-         address of a member, or delete {} to create a new cluster",
+        "this node has no data, but its CA belongs to an existing cluster; {JoinMember}, or \
+         delete {} to create a new cluster",
         marker.display()
     )))
 }
@@ -99,7 +100,7 @@ pub(super) fn check_certificate(config: &Config, name: &str) -> Result<(), OpenE
     match owner == name {
         true => Ok(()),
         false => Err(invalid(format!(
-            "this node is {name}; add --name {name}, and use a certificate with that name"
+            "this node is {name}; add {Name} {name}, and use a certificate with that name"
         ))),
     }
 }

@@ -7,9 +7,9 @@ use tokio::task::JoinSet;
 
 use super::Survivor;
 use crate::Security;
-use crate::peers::protocol::authenticate::REFUSAL;
 use crate::peers::protocol::client::send_request;
 use crate::peers::protocol::handshake::Handshake;
+use crate::peers::protocol::handshake::Refusal;
 use crate::peers::protocol::request::PeerRequest;
 
 /// A node that responded at the peer address of a member.
@@ -50,7 +50,7 @@ async fn contact(member: Member, cluster: ClusterId, limit: Duration) -> Option<
     )
     .await;
     // A node with TLS or a peer secret does not name its cluster. Counting it as the member prevents a recovery.
-    if asked.as_ref().is_err_and(|error| error.to_string() == REFUSAL) {
+    if asked.as_ref().is_err_and(|error| Refusal::is_authentication(&error.source)) {
         return Some(RespondingMember { member, cluster });
     }
     let (remote, _) = asked.ok()?;

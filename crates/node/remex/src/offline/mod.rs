@@ -21,6 +21,7 @@ use std::io::{ErrorKind, Read};
 use std::path::Path;
 
 use remex_engine::{LsmEngine, LsmOptions};
+use remex_input::hint::NodeOption::DataDir;
 use remex_input::lookup::{self, Inaccessible};
 use remex_log::{FileDisk, HardState, Log, LogError, Position};
 use remex_model::container::{Container, Outline};
@@ -175,7 +176,7 @@ fn restore_with(
     if holds_anything(data_dir)? {
         return Err(OpenError::Identity(format!(
             "the directory {} is not empty; restore the snapshot into an empty directory with \
-             another --data-dir",
+             another {DataDir}",
             data_dir.display()
         )));
     }
@@ -187,7 +188,7 @@ fn restore_with(
     fill_empty_dir(data_dir, create).map_err(|error| match error {
         error if error.is_full() => OpenError::Full(format!(
             "the disk of {} is full: the snapshot was not restored, and its files were removed; \
-             free space, or choose another --data-dir",
+             free space, or choose another {DataDir}",
             data_dir.display()
         )),
         CreateError::Open(error) => error,

@@ -98,7 +98,8 @@ pub(crate) fn lost_quorum(cluster: &Cluster) -> Option<ClusterProblem> {
             "{names}: running without data; start with the data directory of this cluster"
         ));
     }
-    steps.push("if they are lost permanently, run: remex cluster recover --help".to_owned());
+    steps.push("if they are lost permanently, run".to_owned());
     details.insert(0, format!("quorum lost: {state}, {} are needed", quorum.needed));
-    Some(ClusterProblem::new(None, "quorum_lost", details.join("; "), steps.join("; ")))
+    let problem = ClusterProblem::new(None, "quorum_lost", details.join("; "), steps.join("; "));
+    Some(problem.with_command(Some("remex cluster recover --help")))
 }

@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use remex_consensus::{Leadership, Role};
+use remex_input::hint::{NodeOption, for_http};
 use remex_model::{Effect, Error, ErrorCode, NodeId, Term};
 
 use crate::shared::status::PublishedStatus;
@@ -55,12 +56,13 @@ impl ForwardTimeout {
         let detail = format!(
             "the leader {leader} did not respond within the forward timeout of {limit_ms} ms"
         );
+        let option = NodeOption::ForwardTimeout;
         let hint = match effect {
-            Effect::None => "retry, use another node, or raise --forward-timeout",
-            Effect::Unknown => {
+            Effect::None => format!("retry, use another node, or raise {option}"),
+            Effect::Unknown => for_http(format!(
                 "read the key to see whether the write was applied, or retry soon with the same \
-                 Idempotency-Key. If this error is frequent, raise --forward-timeout"
-            }
+                 Idempotency-Key. If this error is frequent, raise {option}"
+            )),
         };
         let mut error = Error::new(ErrorCode::Timeout, detail).hint(hint).retry_after(1000);
         error.effect = effect;

@@ -6,11 +6,13 @@ use std::time::{Duration, Instant};
 
 use remex_command::Receipt;
 use remex_engine::LsmEngine;
+use remex_input::hint::{Reader, for_http};
 use remex_model::auth::{Need, Verb};
 use remex_model::{
     Context, Effect, Error, ErrorCode, HistoryEnd, Index, Key, LeasePage, List, ListResponse,
     ReadLeases, Revision, Transaction,
 };
+use remex_ops::history::retention_hint;
 use remex_replica::watch::HistoryPage;
 use remex_replica::{Ending, SharedState};
 use remex_state::ReadError;
@@ -274,7 +276,9 @@ impl ReplicaHandle {
     ) -> Result<T, Error> {
         let replica = Arc::clone(self);
         let permit = Arc::clone(&self.read_threads).acquire_owned().await;
+        let reader = Reader::current();
         let reading = tokio::task::spawn_blocking(move || {
+            let _entered = reader.enter();
             // The thread keeps the permit even if the client disconnects.
             let _permit = permit;
             replica.check_running(execute(&replica))
@@ -307,7 +311,7 @@ impl ReplicaHandle {
             }
         };
         match answered {
-            Ok(Ok(answer)) => answer.map_err(RequestFailure::Error),
+            Ok(Ok(answer)) => answer.map_err(|error| RequestFailure::Error(with_advice(error))),
             Ok(Err(_closed)) => Err(RequestFailure::GenerationEnded),
             Err(_elapsed) => {
                 let detail = "the main thread of this node is blocked; the disk may not respond";
@@ -368,7 +372,7 @@ impl ReplicaHandle {
             }
             ReadError::Future { current } => {
                 Error::new(ErrorCode::FutureRevision, error.to_string())
-                    .hint("to wait for this revision, use min_revision")
+                    .hint(for_http("to wait for this revision, use min_revision"))
                     .at_revision(*current)
             }
             ReadError::Stopped => {
@@ -388,13 +392,15 @@ impl ReplicaHandle {
     }
 }
 
-/// Returns the end of a hint, with the setting that keeps more history. It is empty if no setting has ended the history.
-pub(crate) fn retention_hint(end: &HistoryEnd) -> String {
-    let Some(setting) = end.setting else { return String::new() };
-    let keys = end.prefix.as_ref().map_or_else(String::new, |prefix| {
-        format!(" for the prefix `{}`", String::from_utf8_lossy(prefix.as_bytes()))
-    });
-    format!("; to keep more history from now on, raise the setting {setting}{keys}")
+/// Adds the hint to a write that the driver could not confirm. The thread of the driver does not know who reads it.
+fn with_advice(error: Error) -> Error {
+    if error.code != ErrorCode::Timeout || error.effect != Effect::Unknown || error.hint.is_some() {
+        return error;
+    }
+    error.hint(for_http(
+        "read the key to see whether the write was applied, or retry soon with the same \
+         Idempotency-Key",
+    ))
 }
 
 /// Returns the time until the deadline of a request.

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use remex_command::{Action, Keys, Op, Proposal, Receipt, Touch};
+use remex_input::hint::for_http;
 use remex_model::auth::Identity;
 use remex_model::{
     ClusterVersion, Comparison, Consistency, Context, Error, ErrorCode, Failure, Field, Limits,
@@ -204,7 +205,7 @@ impl RequestHandler {
         let late = || {
             let detail = "this node is busy with other requests that delete or replace much data";
             Error::new(ErrorCode::Overloaded, detail)
-                .hint("repeat the request after the time in the header Retry-After")
+                .hint(for_http("repeat the request after the time in the header Retry-After"))
                 .retry_after(1000)
         };
         let waiting = Context { deadline: begin + time * 3 / 4, ..*context };
@@ -242,9 +243,9 @@ fn too_much_work(op: &Op) -> Error {
         "the {name} {access} too much stored data for one atomic step, the limit is {} MiB",
         ATOMIC_BYTES_MAX >> 20
     );
-    Error::new(ErrorCode::RequestTooLarge, detail).hint(format!(
+    Error::new(ErrorCode::RequestTooLarge, detail).hint(for_http(format!(
         "split the {name}; to delete any amount of data in steps, send DELETE /v1/kv?prefix=PREFIX"
-    ))
+    )))
 }
 
 #[cfg(test)]

@@ -8,9 +8,10 @@ use remex_model::{
     Context, Error, ErrorCode, HistoryEnd, HistoryPage, Key, KeyRange, Limits, LogTime,
     ReadHistory, Revision, SettingId,
 };
+use remex_ops::history::retention_hint;
 
 use crate::config::timeouts::millis;
-use crate::replica::handle::{remaining_time, retention_hint};
+use crate::replica::handle::remaining_time;
 use crate::requests::handler::RequestHandler;
 use crate::unpoisoned::read;
 

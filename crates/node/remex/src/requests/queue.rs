@@ -16,6 +16,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
+use remex_input::hint::for_http;
 use remex_model::{Error, ErrorCode};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
@@ -97,9 +98,9 @@ impl RetryTimes {
     fn reject(&self, detail: String) -> Error {
         let pause_ms = millis(self.next_pause(Instant::now())).max(1);
         Error::new(ErrorCode::Overloaded, detail)
-            .hint(
+            .hint(for_http(
                 "send fewer requests at a time, and retry after the time in the header Retry-After",
-            )
+            ))
             .retry_after(pause_ms)
     }
 

@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use remex_command::{Applied, Op, Proposal, Receipt};
+use remex_input::hint::for_http;
 use remex_model::{
     Consistency, Context, DeleteStep, Effect, Error, ErrorCode, Key, KeyRange, List, ReadOptions,
     RequestKey, Revision, Write,
@@ -204,7 +205,7 @@ impl RequestHandler {
                 ATOMIC_BYTES_MAX >> 20
             );
             Error::new(ErrorCode::Overloaded, detail)
-                .hint("repeat the request after the time in the header Retry-After")
+                .hint(for_http("repeat the request after the time in the header Retry-After"))
                 .retry_after(1000)
         };
         let permit = self.wait(request, self.large_deletes.acquire(), late).await?;

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use remex_engine::LsmEngine;
+use remex_input::hint::for_http;
 use remex_model::auth::{Identity, Need, Verb};
 use remex_model::{Consistency, Context, Error, ErrorCode, Key, RefusalCause, SettingId};
 use remex_ops::pool::Pool;
@@ -23,7 +24,7 @@ struct Table {
     shared: usize,
     /// What the limits count.
     places: &'static str,
-    hint: &'static str,
+    hint: fn() -> String,
     cause: RefusalCause,
 }
 
@@ -31,7 +32,10 @@ const ERASED_KEYS: Table = Table {
     max: 2 << 20,
     shared: 1 << 20,
     places: "bytes for the names of recently forgotten keys",
-    hint: "retry after the time in the settings history-age and audit-age, or lower these settings",
+    hint: || {
+        "retry after the time in the settings history-age and audit-age, or lower these settings"
+            .to_owned()
+    },
     cause: RefusalCause::ForgetTable,
 };
 
@@ -40,7 +44,7 @@ const PREFIXES: Table = Table {
     max: 100,
     shared: 100,
     places: "prefixes with their own settings",
-    hint: "remove the settings of another prefix: DELETE /v1/settings/{name}?prefix=P",
+    hint: || for_http("remove the settings of another prefix: DELETE /v1/settings/{name}?prefix=P"),
     cause: RefusalCause::SettingsTable,
 };
 
@@ -48,7 +52,7 @@ const HISTORIES: Table = Table {
     max: 200,
     shared: 200,
     places: "prefixes that have or recently had their own history limits",
-    hint: "retry after the time in the setting history-age",
+    hint: || "retry after the time in the setting history-age".to_owned(),
     cause: RefusalCause::SettingsTable,
 };
 
@@ -151,7 +155,7 @@ impl Addition<'_> {
         };
         checked.map_err(|detail| {
             self.requests.limits.refusals.record(cause, &detail);
-            Error::new(ErrorCode::RequestTooLarge, detail).hint(hint)
+            Error::new(ErrorCode::RequestTooLarge, detail).hint(hint())
         })
     }
 }

@@ -9,11 +9,12 @@ use remex_model::{
     Caller, Effect, Error, ErrorCode, ExtendedChanges, HistoryEnd, Key, KeyRange, RefusalCause,
     ResultFuture, Revision, RevisionChanges, Watcher as Port,
 };
+use remex_ops::history::retention_hint;
 use remex_replica::watch::{Accepted, HistoryPage, Next};
 use remex_state::ReadError;
 use tokio::task::JoinSet;
 
-use crate::replica::handle::{ChangesError, ReplicaHandle, retention_hint, stopped};
+use crate::replica::handle::{ChangesError, ReplicaHandle, stopped};
 use crate::requests::handler::RequestHandler;
 use crate::shared::quotas::WatchPermit;
 use crate::shared::status::PublishedStatus;

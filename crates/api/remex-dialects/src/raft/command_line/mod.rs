@@ -25,38 +25,7 @@ pub(crate) const COMMAND_LINE: CommandLine = CommandLine {
     help: || PROGRAM.help() + VARIABLES,
     plan,
     has_option: |name| PROGRAM.has(name),
-    option_names: OptionNames::new(&[
-        (
-            "an empty --data-dir and --join, or start it with --wait and add it as a new member",
-            "empty directories in --raft-state-path, --log-entry-path and --snapshot-path",
-        ),
-        (
-            "an empty --data-dir and --wait",
-            "empty directories in --raft-state-path, --log-entry-path and --snapshot-path, and the members in its list of nodes",
-        ),
-        (
-            "an empty --data-dir",
-            "empty directories in --raft-state-path, --log-entry-path and --snapshot-path",
-        ),
-        (
-            "the address of --peer-listen, or write http:// in front of it",
-            "the --rpc-port of that node",
-        ),
-        ("Omit --log-dir, or move", "Move"),
-        ("Omit --snapshot-dir, or move", "Move"),
-        ("--join list", "list of nodes"),
-        ("--name", "--id"),
-        ("--listen", "--api-port"),
-        ("--peer-listen", "--rpc-port"),
-        ("--cluster-file", "--cluster-config-path"),
-        ("--data-dir", "--raft-state-path"),
-        ("--log-dir", "--log-entry-path"),
-        ("--snapshot-dir", "--snapshot-path"),
-        ("--peer-timeout", "--rpc-timeout"),
-        ("--request-timeout", "--api-timeout"),
-        ("--forward-timeout", "--api-fwd-timeout"),
-        ("--connect-retries", "--max-conn-retry-attempts"),
-    ]),
+    option_names: OptionNames::new(&[]),
     has_limits: false,
 };
 

@@ -23,7 +23,7 @@ export function members(main, params, signal) {
     adding, card('All members', list));
   subscribe(signal, () => {
     if (!live.cluster) return;
-    refresh(subtitle, sentence(live.cluster.summary));
+    refresh(subtitle, sentence(live.cluster.description));
     refresh(list, table(['Name', 'State', 'Clients', 'Peers', 'Version', ''], live.cluster.members.map((member) => [
       [h('strong', {}, member.name), h('small', { class: 'muted key block' }, member.id)],
       badge(member.state, STATE_TONES[member.state]),

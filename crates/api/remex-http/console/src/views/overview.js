@@ -36,7 +36,7 @@ export function overview(main, _params, signal) {
     const { tone, text } = health();
     // The frame has the banner for a lost connection.
     set(banner, { class: `banner ${tone}`, hidden: live.isLost });
-    refresh(state, icon(tone === 'good' ? 'check' : 'alert'), h('strong', {}, text), h('span', {}, live.cluster && sentence(live.cluster.summary)));
+    refresh(state, icon(tone === 'good' ? 'check' : 'alert'), h('strong', {}, text), h('span', {}, live.cluster && sentence(live.cluster.description)));
     page.classList.toggle('stale', live.isLost);
     // The summary states the margin, and the finding about a dead member has the same fix.
     const isMemberDown = live.findings?.some((it) => it.code === 'unreachable');

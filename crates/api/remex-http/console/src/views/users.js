@@ -26,10 +26,10 @@ const path = (...segments) => `/v1/auth/${segments.map(encodeURIComponent).join(
  * @param {string} label
  * @param {string} title
  * @param {() => {body: Child[], send: () => Promise<unknown>}} create
+ * @param {boolean} isDestructive
  * @returns {HTMLElement}
  */
-function change(label, title, create) {
-  const isDestructive = /^(Remove|Revoke)/.test(label);
+function change(label, title, create, isDestructive = false) {
   return button(label, () => {
     const { body, send } = create();
     ask(isDestructive ? `${title}?` : title, {
@@ -39,6 +39,17 @@ function change(label, title, create) {
       action: () => send().then(redraw),
     });
   }, { class: 'small', 'aria-label': title.startsWith(label) ? title : `${label}: ${title}` });
+}
+
+/**
+ * Like `change`, for a request that takes something away.
+ * @param {string} label
+ * @param {string} title
+ * @param {() => {body: Child[], send: () => Promise<unknown>}} create
+ * @returns {HTMLElement}
+ */
+function removal(label, title, create) {
+  return change(label, title, create, true);
 }
 
 /**
@@ -164,7 +175,7 @@ function userCells({ name, roles: granted, has_password: hasPassword }, roles) {
         send: () => call('PUT', path('users', '-', 'password'), { query: { user_name: fromText(name) }, json: { password: password.value } }).then(() => toast('Saved the password.')),
       };
     }),
-    change('Remove', `Remove the user ${accountName(name)}`, () => ({
+    removal('Remove', `Remove the user ${accountName(name)}`, () => ({
       body: [h('p', {}, 'This revokes all tokens of the user, and ends its watches, sessions and locks. Its keys stay.')],
       send: () => call('DELETE', path('users', '-'), { query: { user_name: fromText(name) } }),
     })),
@@ -186,7 +197,7 @@ function addRole() {
 function roleCells({ name, permissions }) {
   if (name === 'root') return [h('strong', {}, account(name)), 'everything', null];
   const showPermission = (/** @type {Permission} */ { description, ...json }) => h('div', { class: 'permission' }, prose(description),
-    change('Revoke', `Revoke ${description.replaceAll('`', '')} from ${accountName(name)}`, () => ({
+    removal('Revoke', `Revoke ${description.replaceAll('`', '')} from ${accountName(name)}`, () => ({
       body: [h('p', {}, 'Watches that need this permission end at once.')],
       send: () => call('POST', path('roles', '-', 'revoke'), { query: { role_name: fromText(name) }, json }),
     })));
@@ -198,7 +209,7 @@ function roleCells({ name, permissions }) {
         send: () => call('POST', path('roles', '-', 'grant'), { query: { role_name: fromText(name) }, json: { verb: verb.value, [kind.value]: target.value } }),
       };
     }),
-    change('Remove', `Remove the role ${accountName(name)}`, () => ({
+    removal('Remove', `Remove the role ${accountName(name)}`, () => ({
       body: [h('p', {}, 'Its users lose these permissions at once.')],
       send: () => call('DELETE', path('roles', '-'), { query: { role_name: fromText(name) } }),
     })),
@@ -227,7 +238,7 @@ function tokenTable(tokens) {
     const isOwn = id === session.identity?.token?.id;
     return [
       [h('code', {}, id), ' ', isOwn ? badge('this tab', 'accent') : login && badge('login')], account(user), time(created), time(expires),
-      change('Revoke', `Revoke the token ${id}`, () => ({
+      removal('Revoke', `Revoke the token ${id}`, () => ({
         body: [h('p', {}, isOwn ? 'This logs you out.' : `The client of ${accountName(user)} that uses this token stops working at once.`)],
         send: () => call('DELETE', path('tokens', id)),
       })),

@@ -1,5 +1,6 @@
 //! The cursors of the history and of a comparison. Like the cursor of a listing, each is enough for the next request.
 
+use remex_input::hint::for_http;
 use remex_model::{
     DecodeError, Decoder, Encoder, Error, ErrorCode, HistoryPosition, Key, KeyRange, ReadHistory,
     Revision,
@@ -100,5 +101,5 @@ fn check_range(of_cursor: &KeyRange, of_request: Option<&KeyRange>) -> Result<()
         return Ok(());
     }
     Err(Error::new(ErrorCode::BadRequest, "the cursor belongs to another key or prefix")
-        .hint("send the cursor alone, or with the parameters of the first page"))
+        .hint(for_http("send the cursor alone, or with the parameters of the first page")))
 }

@@ -1,5 +1,6 @@
 //! The keys and moments that a request about the past names.
 
+use remex_input::hint::for_http;
 use remex_model::{Consistency, Error, ErrorCode, Get, Key, KeyRange, Moment};
 use remex_ops::{Call, browse, history};
 
@@ -15,14 +16,14 @@ pub(crate) fn range(query: &Query<'_>, in_path: Option<&str>) -> Result<Option<K
         (None, None, Some(prefix)) => Ok(Some(KeyRange::prefix(prefix))),
         (Some(key), None, None) | (None, Some(key), None) => single(key).map(Some),
         _ => Err(Error::new(ErrorCode::BadRequest, "the request names several keys or prefixes")
-            .hint("name one key, or use the parameter `prefix` alone")),
+            .hint(for_http("name one key, or use the parameter `prefix` alone"))),
     }
 }
 
 fn single(key: Vec<u8>) -> Result<KeyRange, Error> {
     if key.is_empty() {
         return Err(Error::new(ErrorCode::InvalidKey, "the key is empty")
-            .hint("name a key, or use the parameter prefix= for all keys"));
+            .hint(for_http("name a key, or use the parameter prefix= for all keys")));
     }
     Ok(KeyRange::single(&Key::new(key)))
 }
@@ -40,7 +41,7 @@ pub(crate) fn moment(query: &Query<'_>, name: &'static str) -> Result<Option<Mom
         .or_else(|reason| repaired.and_then(|it| Moment::parse(&it).ok()).ok_or(reason));
     moment.map(Some).map_err(|reason| {
         Error::new(ErrorCode::BadRequest, format!("the parameter `{name}` is invalid: {reason}"))
-            .hint("correct or omit this query parameter")
+            .hint(for_http("correct or omit this query parameter"))
     })
 }
 
@@ -49,7 +50,7 @@ pub(crate) fn at(query: &Query<'_>) -> Result<Option<Moment>, Error> {
     let at = moment(query, "at")?;
     if at.is_some() && query.text("rev").is_some() {
         return Err(Error::new(ErrorCode::BadRequest, "`at` cannot be combined with `rev`")
-            .hint("omit the parameter `rev`, because `at` also accepts a revision"));
+            .hint(for_http("omit the parameter `rev`, because `at` also accepts a revision")));
     }
     Ok(at)
 }

@@ -2,6 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use remex_input::hint::for_http;
 use remex_model::{Error, ErrorCode, HistoryEnd, Key, Moment, PastChange, Revision};
 use remex_ops::diff::{Detail, Digest, KeyDifference, PathChange};
 use remex_ops::history::Advice;
@@ -86,6 +87,12 @@ pub(crate) struct EndBody<'a> {
     forgotten: bool,
     detail: String,
     hint: Option<String>,
+    /// The setting that has ended the history, in words.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cause: Option<String>,
+    /// The command that keeps more history.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    fix: Option<String>,
 }
 
 impl<'a> EndBody<'a> {
@@ -98,6 +105,8 @@ impl<'a> EndBody<'a> {
             forgotten: end.is_forgotten,
             detail: advice.detail,
             hint: advice.hint,
+            cause: advice.cause,
+            fix: advice.fix,
         }
     }
 }
@@ -279,7 +288,7 @@ impl MomentField {
         };
         Moment::parse(&text).map_err(|reason| {
             Error::new(ErrorCode::BadRequest, format!("`{name}` is invalid: {reason}"))
-                .hint("correct this field of the body")
+                .hint(for_http("correct this field of the body"))
         })
     }
 }

@@ -2,6 +2,7 @@
 
 mod wire;
 
+use remex_input::hint::for_http;
 use remex_model::{Error, ErrorCode, Revision};
 use remex_ops::lock::{Acquisition, LockKey, LockName};
 
@@ -19,7 +20,7 @@ pub(crate) fn name(encoded: &str, query: &Query<'_>) -> Result<LockName, Error> 
     let name = path::name(encoded, query)?;
     if name.is_empty() {
         return Err(Error::new(ErrorCode::InvalidKey, "the name of the lock is empty")
-            .hint("add a name, as in /v1/locks/jobs"));
+            .hint(for_http("add a name, as in /v1/locks/jobs")));
     }
     Ok(LockName::new(key_text(&name)?))
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use remex_input::hint::for_http;
 use remex_model::{Error, ErrorCode, Failure, Value, units};
 use remex_ops::lock::{Lease, LockKey, LockName, Queue, Request};
 use serde::{Deserialize, Serialize};
@@ -60,7 +61,7 @@ fn duration(name: &str, text: Option<String>) -> Result<Option<Duration>, Error>
     let Some(text) = text else { return Ok(None) };
     units::duration(&text).map(Some).map_err(|reason| {
         let detail = format!("`{name}` is `{text}`; {reason}");
-        Error::new(ErrorCode::BadRequest, detail).hint(HINT)
+        Error::new(ErrorCode::BadRequest, detail).hint(for_http(HINT))
     })
 }
 

@@ -7,6 +7,7 @@ use axum::extract::{Path, Request, State};
 use http::header::LOCATION;
 use http::request::Parts;
 use http::{HeaderValue, StatusCode, Uri};
+use remex_input::hint::for_http;
 use remex_model::backup::{
     BackupAdmin, BackupFile, Backups, Destination, Job, Schedule, TimeOfDay,
 };
@@ -235,7 +236,7 @@ pub(crate) async fn job(
     let backups = admin(&shared)?.read(&call.context()).await?;
     let job = id.parse().ok().and_then(|id| backups.job(id)).ok_or_else(|| {
         Error::new(ErrorCode::NotFound, format!("`{id}` is not one of the recent backup jobs"))
-            .hint("list the jobs: GET /v1/backups")
+            .hint(for_http("list the jobs: GET /v1/backups"))
     })?;
     Ok(response::json(StatusCode::OK, &BackupJobBody::from(job), is_pretty))
 }
@@ -282,7 +283,7 @@ pub(crate) async fn set_schedule(
     let every_ms =
         every.map(|text| Unit::Milliseconds.parse(&text)).transpose().map_err(|why| {
             Error::new(ErrorCode::BadRequest, format!("`every` is invalid: {why}"))
-                .hint(SCHEDULE_HINT)
+                .hint(for_http(SCHEDULE_HINT))
         })?;
     let at = at.map(|text| TimeOfDay::parse(&text, 0)).transpose()?;
     let schedule = Schedule::new(

@@ -3,6 +3,7 @@
 use axum::body::Body;
 use bytes::Bytes;
 use http::request::Parts;
+use remex_input::hint::for_http;
 use remex_model::{Error, ErrorCode};
 use remex_ops::Call;
 use serde::de::DeserializeOwned;
@@ -29,7 +30,7 @@ pub(crate) async fn bytes(call: &Call, parts: &Parts, body: Body) -> Result<Byte
     let too_large = |length| {
         let detail = format!("the request body has {length} bytes, the limit is {bytes_max}");
         Error::new(ErrorCode::RequestTooLarge, detail)
-            .hint("send less data in the body of the request")
+            .hint(for_http("send less data in the body of the request"))
     };
     Ok(text_body(&remex_server::read(body, bytes_max, call.deadline(), too_large).await?)?)
 }
@@ -79,11 +80,11 @@ pub(crate) fn parse_items<T: DeserializeOwned>(
     check_json_shape(bytes, items_max)?;
     serde_json::from_slice(bytes).map_err(|error| {
         let code = if error.is_data() { ErrorCode::BadRequest } else { ErrorCode::InvalidJson };
-        Error::new(code, format!("the request body is invalid: {error}")).hint(hint)
+        Error::new(code, format!("the request body is invalid: {error}")).hint(for_http(hint))
     })
 }
 
 /// Returns the error for a missing body.
 pub(crate) fn missing(hint: &'static str) -> Problem {
-    Error::new(ErrorCode::BadRequest, "the request has no body").hint(hint).into()
+    Error::new(ErrorCode::BadRequest, "the request has no body").hint(for_http(hint)).into()
 }

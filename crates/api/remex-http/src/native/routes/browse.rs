@@ -3,6 +3,7 @@
 //! Their cursor is that of a listing, followed by a dot and the encoded [`Browse`].
 
 use http::StatusCode;
+use remex_input::hint::for_http;
 use remex_kube::{Object, View};
 use remex_model::{Error, ErrorCode};
 use remex_ops::Call;
@@ -75,7 +76,7 @@ pub(super) fn parse(query: &Query<'_>) -> Result<Option<Browse>, Error> {
     if asked.is_some() && asked != continued {
         let detail = "the cursor belongs to a listing with another delimiter or search";
         return Err(Error::new(ErrorCode::BadRequest, detail)
-            .hint("send the cursor alone, or with the parameters of the first page"));
+            .hint(for_http("send the cursor alone, or with the parameters of the first page")));
     }
     Ok(continued)
 }

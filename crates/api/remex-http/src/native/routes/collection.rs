@@ -4,6 +4,7 @@ use axum::Extension;
 use axum::extract::State;
 use http::StatusCode;
 use http::request::Parts;
+use remex_input::hint::for_http;
 use remex_model::auth::{Need, Verb};
 use remex_model::{
     Command, Consistency, Error, ErrorCode, KeyRange, List, ListResponse, Write, WriteResult,
@@ -92,7 +93,7 @@ pub(crate) async fn delete(
         _ => {
             let detail = "a delete without a prefix would delete every key";
             return Err(Error::new(ErrorCode::BadRequest, detail)
-                .hint("add a prefix, or all=true to delete every key")
+                .hint(for_http("add a prefix, or all=true to delete every key"))
                 .into());
         }
     };

@@ -3,6 +3,7 @@
 use http::HeaderValue;
 use http::header::{CACHE_CONTROL, X_CONTENT_TYPE_OPTIONS};
 use http::request::Parts;
+use remex_input::hint::for_http;
 use remex_model::{Error, ErrorCode};
 
 use crate::native::path;
@@ -39,7 +40,7 @@ pub(crate) async fn page(parts: Parts) -> HandlerResult {
     } else {
         let page = PAGES.iter().find(|(code, _)| *code == named).ok_or_else(|| {
             Error::new(ErrorCode::NotFound, format!("the error code `{named}` does not exist"))
-                .hint("list the codes: GET /docs/errors")
+                .hint(for_http("list the codes: GET /docs/errors"))
         })?;
         page.1.to_owned()
     };

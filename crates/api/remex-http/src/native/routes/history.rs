@@ -6,6 +6,7 @@ use axum::response::Response;
 use http::header::LINK;
 use http::request::Parts;
 use http::{HeaderValue, StatusCode};
+use remex_input::hint::for_http;
 use remex_model::{
     Consistency, Error, ErrorCode, Get, HistoryEnd, Key, KeyRange, Limits, Moment, ReadOptions,
 };
@@ -88,7 +89,7 @@ impl<'a> Paged<'a> {
             Some(range) => Ok(Some(Pair::of_range(range, Key::new(other)))),
             None => {
                 Err(Error::new(ErrorCode::BadRequest, "`with` needs a key or a prefix to compare")
-                    .hint("add the parameter `key` or `prefix`"))
+                    .hint(for_http("add the parameter `key` or `prefix`")))
             }
         }
     }
@@ -205,7 +206,7 @@ pub(crate) async fn compare(Extension(call): Extension<Call>, request: Request) 
         body::parse(&body::writes(&call, &parts, body, "value").await?, COMPARE_HINT)?;
     if body.text.is_some() == body.base64.is_some() {
         let detail = "the body must have exactly one of `text` and `base64`";
-        return Err(Error::new(ErrorCode::BadRequest, detail).hint(COMPARE_HINT).into());
+        return Err(Error::new(ErrorCode::BadRequest, detail).hint(for_http(COMPARE_HINT)).into());
     }
     let mut value = value::of_put(None, body.text.as_deref(), body.base64.as_deref(), None)?;
     if value.bytes.len() > Limits::HUGE_VALUE_BYTES_MAX {

@@ -7,6 +7,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use http::header::LOCATION;
 use http::request::Parts;
 use http::{HeaderValue, StatusCode};
+use remex_input::hint::for_http;
 use remex_model::{
     Command, Error, ErrorCode, Failure, Key, Lease, ReadLeases, RequestKey, Write, WriteResult,
     Written,
@@ -81,7 +82,7 @@ pub(crate) async fn grant(Extension(call): Extension<Call>, request: Request) ->
     let id = body.id.as_deref().map(lease::parse).transpose()?;
     if id == Some(0) {
         let detail = "the id of a lease cannot be 0";
-        return Err(Error::new(ErrorCode::BadRequest, detail).hint(GRANT_HINT).into());
+        return Err(Error::new(ErrorCode::BadRequest, detail).hint(for_http(GRANT_HINT)).into());
     }
     let request_key = idempotency::request_key(&parts.headers)?;
     let grant = lease::grant(&body.ttl, id, request_key.as_ref())?;

@@ -114,6 +114,7 @@ fn live(shared: &NativeState, cluster: &LiveCluster) -> serde_json::Value {
     let body = ClusterBody::new(cluster.view.clone(), cluster.problems.clone(), shared.admin());
     let mut body = json!(with_extras(shared, body));
     (body["node"], body["summary"]) = (json!(shared.admin().node().name), json!(cluster.summary));
+    body["description"] = json!(cluster.description);
     let members = body["members"].as_array_mut().into_iter().flatten();
     for (member, live) in members.zip(&cluster.members) {
         member["state"] = json!(live.state.as_str());

@@ -8,6 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use http::header::{CONTENT_DISPOSITION, CONTENT_LENGTH, CONTENT_TYPE};
 use http::request::Parts;
 use http::{HeaderName, HeaderValue, StatusCode, Uri};
+use remex_input::hint::for_http;
 use remex_model::auth::{Need, Verb};
 use remex_model::{Error, ErrorCode, KeyRange};
 use remex_ops::Call;
@@ -99,7 +100,7 @@ pub(crate) async fn set_log_level(
     let before = logs.filter();
     logs.set_filter(&level).map_err(|reason| {
         let detail = format!("the log level `{level}` is invalid: {reason}");
-        Error::new(ErrorCode::BadRequest, detail).hint(LEVEL_HINT)
+        Error::new(ErrorCode::BadRequest, detail).hint(for_http(LEVEL_HINT))
     })?;
     tracing::info!(before, now = logs.filter(), "changed the log level");
     let detail = format!("set the log level of {} to {level}", shared.admin().node().name);

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use http::header::ETAG;
 use http::request::Parts;
 use http::{HeaderMap, StatusCode};
+use remex_input::hint::for_http;
 use remex_model::{Condition, Error, ErrorCode, Predicate, Value, WriteResult};
 use remex_ops::Call;
 use remex_ops::json::{Patch, Pointer};
@@ -39,7 +40,9 @@ pub(super) fn parse(
     query: &Query<'_>,
     body: Bytes,
 ) -> Result<Option<Patch>, Error> {
-    let invalid = |detail: &str, hint| Err(Error::new(ErrorCode::BadRequest, detail).hint(hint));
+    let invalid = |detail: &str, hint: &str| {
+        Err(Error::new(ErrorCode::BadRequest, detail).hint(for_http(hint)))
+    };
     let (amount, path) = (query.text("incr"), query.text("path"));
     if amount.is_none() && path.is_some() {
         return invalid("the parameter `path` needs `incr`", "add incr=1, or omit the parameter");
@@ -70,7 +73,9 @@ pub(super) fn parse(
             ErrorCode::UnsupportedMediaType,
             "the body has no media type of a patch",
         )
-        .hint(format!("send `Content-Type: {MERGE_PATCH}` or `Content-Type: {JSON_PATCH}`"))),
+        .hint(for_http(format!(
+            "send `Content-Type: {MERGE_PATCH}` or `Content-Type: {JSON_PATCH}`"
+        )))),
     }
 }
 

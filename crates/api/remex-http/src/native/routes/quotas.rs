@@ -5,6 +5,7 @@ use axum::body::Body;
 use axum::extract::{Path, State};
 use http::request::Parts;
 use http::{StatusCode, Uri};
+use remex_input::hint::for_http;
 use remex_model::auth::Name;
 use remex_model::quota::{Quota, QuotaUsage, Resource, Scope};
 use remex_model::{AdminWrite, Command, Error, ErrorCode, Write};
@@ -45,7 +46,7 @@ pub(crate) async fn get(
         .find(|it| it.quota.name.as_str() == name);
     let found = found.ok_or_else(|| {
         Error::new(ErrorCode::NotFound, format!("the quota `{name}` does not exist"))
-            .hint("list the quotas: GET /v1/quotas")
+            .hint(for_http("list the quotas: GET /v1/quotas"))
     })?;
     Ok(response::json(StatusCode::OK, &usage_json(&found), is_pretty))
 }

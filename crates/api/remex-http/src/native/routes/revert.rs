@@ -3,6 +3,7 @@
 use axum::Extension;
 use axum::extract::Request;
 use http::StatusCode;
+use remex_input::hint::for_http;
 use remex_model::{Error, ErrorCode, Key, Revision, Value, Written};
 use remex_ops::Call;
 use remex_ops::revert::{self, Revert, Reverted};
@@ -63,7 +64,8 @@ pub(super) struct RevertBody<'a> {
 
 impl RevertRequestBody {
     pub(super) fn into_revert(self) -> Result<Revert, Error> {
-        let invalid = |detail| Err(Error::new(ErrorCode::BadRequest, detail).hint(BODY_HINT));
+        let invalid =
+            |detail| Err(Error::new(ErrorCode::BadRequest, detail).hint(for_http(BODY_HINT)));
         let to = self.to.into_moment("to")?;
         let mut revert = match (self.key, self.prefix) {
             (Some(key), None) => Revert::key(key.into_key()?, to),
@@ -105,7 +107,7 @@ pub(super) async fn respond(
     is_pretty: bool,
 ) -> HandlerResult {
     let reverted = reverted.map_err(|error| match error.code {
-        ErrorCode::RequestTooLarge if !revert.in_steps => error.hint(STEPS_HINT),
+        ErrorCode::RequestTooLarge if !revert.in_steps => error.hint(for_http(STEPS_HINT)),
         _ => error,
     })?;
     let changes = forms.add_to(reverted.changes).await.map_err(Error::effect_unknown)?;
@@ -136,12 +138,12 @@ pub(super) async fn earlier_value(
             ErrorCode::BadRequest,
             "the request has both a body and `from_rev`",
         )
-        .hint("omit the body, because the value comes from the history"));
+        .hint(for_http("omit the body, because the value comes from the history")));
     }
     revert::earlier_value(call, key, revision).await.map_err(|error| match error.code {
-        ErrorCode::KeyNotFound => {
-            error.hint("to delete the key, send DELETE; GET /v1/history/{key} lists its revisions")
-        }
+        ErrorCode::KeyNotFound => error.hint(for_http(
+            "to delete the key, send DELETE; GET /v1/history/{key} lists its revisions",
+        )),
         _ => error,
     })
 }

@@ -2,6 +2,7 @@
 
 use axum::Extension;
 use axum::extract::Request;
+use remex_input::hint::for_http;
 use remex_model::{Error, ErrorCode, Moment, Record, Revision, Write};
 use remex_ops::revert::{self, Revert, SavedKeys};
 use remex_ops::{Call, compute};
@@ -73,7 +74,7 @@ impl SavedKeyBody {
 }
 
 fn parse(bytes: &[u8]) -> Result<(Revert, SavedKeys), Error> {
-    let invalid = |detail| Err(Error::new(ErrorCode::BadRequest, detail).hint(BODY_HINT));
+    let invalid = |detail| Err(Error::new(ErrorCode::BadRequest, detail).hint(for_http(BODY_HINT)));
     // One write cannot check more keys.
     let items_max = KEY_ITEMS_MAX * Write::LARGE_RANGE_KEYS_MAX + OTHER_ITEMS_MAX;
     let items_max = usize::try_from(items_max).unwrap_or(usize::MAX);

@@ -4,6 +4,7 @@ use axum::Extension;
 use axum::extract::{Request, State};
 use http::StatusCode;
 use http::request::Parts;
+use remex_input::hint::for_http;
 use remex_model::{Admin, ClusterVersion, Error, ErrorCode, Write, WriteResult, new_session_id};
 use remex_ops::Call;
 use serde::{Deserialize, Serialize};
@@ -82,7 +83,7 @@ pub(crate) async fn close(Extension(call): Extension<Call>, parts: Parts) -> Han
     let id = path::placeholder(&parts);
     let lease = idempotency::session_id(id).ok_or_else(|| {
         Error::new(ErrorCode::BadRequest, format!("`{id}` is not the id of a session"))
-            .hint("use the id from the response to POST /v1/sessions")
+            .hint(for_http("use the id from the response to POST /v1/sessions"))
     })?;
     match call.write_all(vec![Write::RevokeLease { lease }]).await {
         Err(error) if error.code != ErrorCode::LeaseNotFound => Err(error.into()),

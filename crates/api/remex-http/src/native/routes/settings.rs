@@ -8,6 +8,7 @@ use axum::extract::Path;
 use bytes::Bytes;
 use http::request::Parts;
 use http::{Method, StatusCode, Uri};
+use remex_input::hint::for_http;
 use remex_model::{ClusterSettings, Error, ErrorCode, ExtendedCommand, SettingChange, SettingId};
 use remex_ops::Call;
 use remex_ops::json::Plain;
@@ -135,8 +136,9 @@ fn stored(settings: &ClusterSettings, setting: SettingId, prefix: &Bytes) -> Res
             true => format!("`{}` has no value in this cluster", setting.name()),
             false => format!("`{}` has no value for this prefix", setting.name()),
         };
-        Error::new(ErrorCode::NotFound, detail)
-            .hint("each node uses its own option; for all stored values, send GET /v1/settings")
+        Error::new(ErrorCode::NotFound, detail).hint(for_http(
+            "each node uses its own option; for all stored values, send GET /v1/settings",
+        ))
     })
 }
 

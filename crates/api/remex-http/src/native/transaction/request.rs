@@ -4,6 +4,7 @@
 use std::fmt::Display;
 
 use bytes::Bytes;
+use remex_input::hint::for_http;
 use remex_model::{
     Comparison, Error, ErrorCode, Field, Key, KeyRange, Limits, List, Operation, Relation,
     Transaction, Write,
@@ -145,7 +146,7 @@ fn delete(json: &RawValue) -> Result<Write, Error> {
     let range = range([key.as_deref(), prefix.as_deref(), start.as_deref(), end.as_deref()])?;
     if range == KeyRange::all() {
         let detail = "a transaction cannot delete every key";
-        return Err(invalid(detail, "to delete every key, send DELETE /v1/kv?all=true"));
+        return Err(invalid(detail, &for_http("to delete every key, send DELETE /v1/kv?all=true")));
     }
     Ok(match range.as_key() {
         Some(key) => Write::Delete { key },

@@ -5,9 +5,11 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use clap::Args;
+use jiff::Timestamp;
 use remex_client::{
     Call, Change, ChangeKind, Moment, Page, Watch as WatchOptions, WatchEvent, WatchStream,
 };
+use remex_input::unix_time::UnixTime;
 use tokio::io::AsyncWriteExt;
 use tokio::time::{Instant, timeout_at};
 
@@ -122,22 +124,26 @@ async fn first_revision(
     watch: &WatchOptions,
     from: Moment,
 ) -> Result<u64, remex_client::Error> {
-    const UNIX_TIME_MIN: u64 = 1_000_000_000;
-    let call = Call::read("/v1/kv?keys&limit=1&count=false").as_of(Some(from));
+    let listing = Call::read("/v1/kv?keys&limit=1&count=false");
     let key = watch.keys.first().map(|key| key.clone()..format!("{key}\0"));
-    let call = match key.as_ref().or(watch.range.as_ref()) {
-        Some(range) => call.query("start", &range.start).query("end", &range.end),
-        None => call.query("prefix", watch.prefixes.first().map_or("", String::as_str)),
+    let listing = match key.as_ref().or(watch.range.as_ref()) {
+        Some(range) => listing.query("start", &range.start).query("end", &range.end),
+        None => listing.query("prefix", watch.prefixes.first().map_or("", String::as_str)),
     };
-    match from {
-        Moment::Revision(revision @ ..UNIX_TIME_MIN) => Ok(revision),
-        // A watch may wait for a future revision, unless the node recognizes a Unix time that lacks its `@`.
-        Moment::Revision(revision) => match session.send(&call).await {
-            Err(error) if error.problem.detail.contains("read as a revision") => Err(error),
-            _ => Ok(revision),
-        },
-        _ => Ok(session.send(&call).await?.json::<Page>()?.revision.saturating_add(1)),
+    let listing_then = listing.clone().as_of(Some(from));
+    let Moment::Revision(revision) = from else {
+        return Ok(session.send(&listing_then).await?.json::<Page>()?.revision.saturating_add(1));
+    };
+    // A watch may wait for a future revision, unless the number is a Unix time that lacks its `@`.
+    let Some(time) = UnixTime::recognize(revision, Timestamp::now().into()) else {
+        return Ok(revision);
+    };
+    let newest = session.send(&listing).await?.json::<Page>()?.revision;
+    if time.is_no_revision(newest) {
+        // The node refuses this listing, and its error shows how to write the time.
+        session.send(&listing_then).await?;
     }
+    Ok(revision)
 }
 
 fn change_kind(text: &str) -> Result<ChangeKind, &'static str> {

@@ -3,6 +3,7 @@
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use remex_client::{HistoryEnd, Response};
+use remex_input::older_servers;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
@@ -18,18 +19,32 @@ pub(crate) fn local_time(time: &str) -> String {
     }
 }
 
+/// Says where the history ends. Unlike the `detail` of the server, the sentence has the local time.
 pub(crate) fn describe_end(end: &HistoryEnd) -> String {
     let Some(time) = &end.time else { return end.detail.clone() };
-    let revision = format!("revision {}", end.oldest_revision);
-    end.detail.replacen(&revision, &format!("{revision} ({})", local_time(time)), 1)
+    let revision = format!("revision {} ({})", end.oldest_revision, local_time(time));
+    if end.forgotten {
+        return format!("an admin has erased values from before {revision}");
+    }
+    let cause = match (&end.setting, &end.cause) {
+        (_, Some(cause)) => Some(cause.as_str()),
+        (Some(_), None) => older_servers::cause_of_history_end(&end.detail),
+        (None, None) => None,
+    };
+    match cause {
+        Some(cause) => format!("the history goes back to {revision}, because of {cause}"),
+        None => format!("the history goes back to {revision}"),
+    }
 }
 
 /// Prints where the history ends, and the command that extends it.
 pub(crate) fn note_end(end: &HistoryEnd, globals: &Globals) {
     globals.note(&describe_end(end));
     let Some(hint) = &end.hint else { return };
-    match hint.split_once("remex ") {
-        Some((purpose, command)) => globals.note(&format!("{purpose}{}", globals.suggest(command))),
+    match end.fix.as_deref().or_else(|| older_servers::fix_of_history_end(hint)) {
+        Some(fix) => {
+            globals.note(&format!("to keep more from now on: {fix}{}", globals.cluster_options()));
+        }
         None => globals.note(hint),
     }
 }

@@ -37,6 +37,8 @@ use remex::Config;
 use remex::offline::Contents;
 use remex::offline::adoption::{Offer, Origin};
 use remex_etcd::import::{EtcdMember, EtcdSnapshot};
+use remex_input::hint::Hint::EmptyData;
+use remex_input::hint::NodeOption::DataDir;
 use remex_input::lookup::{self, Inaccessible, Need};
 
 pub(crate) use self::rehearse::Rehearsal;
@@ -181,7 +183,7 @@ impl Adoption {
         if Contents::of(&folder)? == Contents::Node {
             let cause = format!("the folder {name} has the data of a node");
             return Err(self.refuse(cause).remedy(format!(
-                "to continue with that node, use --data-dir {name}; to continue with the data of \
+                "to continue with that node, use {DataDir} {name}; to continue with the data of \
                  etcd, move the folder away"
             )));
         }
@@ -252,9 +254,9 @@ impl Adoption {
         if !is_listed {
             return Err(self
                 .refuse("this member was removed, or has not finished joining")
-                .remedy(
-                    "start etcd on it again, or add it as a new member with an empty --data-dir",
-                ));
+                .remedy(format!(
+                    "start etcd on it again, or add it as a new member with {EmptyData}"
+                )));
         }
         let has_old_keys = member.has_old_keys().map_err(|error| self.unreadable(error))?;
         let state = member.read_state().map_err(|error| self.refuse(error).remedy(FLUSH));

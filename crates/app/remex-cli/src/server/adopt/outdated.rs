@@ -19,6 +19,7 @@ use std::os::unix::fs::MetadataExt;
 use std::time::UNIX_EPOCH;
 
 use remex::offline::adoption::{ADOPTED, Origin};
+use remex_input::hint::Hint::EmptyDataAndWait;
 use remex_input::lookup::{self, Need};
 use remex_model::Term;
 
@@ -66,8 +67,8 @@ impl Adoption {
         }
         let cause = "it lacks all writes since Remex adopted it, unless it is a restore";
         Err(self.refuse(cause).remedy(format!(
-            "put {} back, restore a snapshot, or replace this member with an empty --data-dir and \
-             --wait; if you have restored it, or to accept the loss, delete {} on all members",
+            "put {} back, restore a snapshot, or replace this member with {EmptyDataAndWait}; if \
+             you have restored it, or to accept the loss, delete {} on all members",
             self.quote(FOLDER),
             self.quote(GUARD)
         )))

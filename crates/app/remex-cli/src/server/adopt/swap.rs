@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 use remex::Config;
 use remex::offline::adoption::{Adopter, Conversion, Decision, Founding, Origin};
 use remex_etcd::import::EtcdSnapshot;
+use remex_input::hint::Hint::EmptyDataAndWait;
 
 use super::convert::Converter;
 use super::progress::Progress;
@@ -245,8 +246,8 @@ fn announce(text: &str) {
 fn excluded(adoption: &Adoption, name: &str) -> Failure {
     let cause = format!("{name} runs Remex with the data of an earlier adoption");
     adoption.refuse(cause).remedy(format!(
-        "to continue with the data of etcd, stop all members, and move {} away on each; to continue \
-         with the data of {name}, start this node with an empty --data-dir and --wait",
+        "to continue with the data of etcd, stop all members, and move {} away on each; to \
+         continue with the data of {name}, start this node with {EmptyDataAndWait}",
         adoption.quote(FOLDER)
     ))
 }

@@ -5,6 +5,7 @@ use std::{fs, io};
 
 use remex::{Config, offline};
 use remex_input::address::Address;
+use remex_input::hint::NodeOption::{DataDir, Name};
 
 use super::EtcdSettings;
 use crate::private_file;
@@ -28,10 +29,7 @@ pub(crate) fn replaced_name(config: &Config) -> Result<Option<String>, Failure> 
             "the data directory {directory} belongs to the member {stored}, and another member is \
              called {name}"
         ))
-        .remedy(format!(
-            "start it with --name {}, or choose another --data-dir",
-            quoted(&stored)
-        )));
+        .remedy(format!("start it with {Name} {}, or choose another {DataDir}", quoted(&stored))));
     }
     Ok(Some(stored))
 }

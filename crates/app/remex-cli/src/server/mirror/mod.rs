@@ -9,6 +9,7 @@ use std::time::Duration;
 use remex::Node;
 use remex_etcd::Code;
 use remex_etcd::import::{Error, Link, Mirror, Progress, Start};
+use remex_input::hint::NodeOption::DataDir;
 use tokio::time::{sleep, timeout};
 
 use self::source::SourceOptions;
@@ -120,8 +121,9 @@ impl<'a> Importer<'a> {
                 Err(Error::Target(status)) if status.code() == Code::AlreadyExists => {
                     let message = "--mirror needs a new node or a mirror, but this node has \
                                    revisions of its own";
-                    return Err(Failure::new(Exit::Protected, message)
-                        .remedy("remove --mirror, or name a new directory with --data-dir"));
+                    return Err(Failure::new(Exit::Protected, message).remedy(format!(
+                        "remove --mirror, or name a new directory with {DataDir}"
+                    )));
                 }
                 Err(error) => {
                     tracing::warn!(target: LOG_TARGET, %error, "cannot begin the mirror, still retrying");

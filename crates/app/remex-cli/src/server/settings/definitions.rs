@@ -7,7 +7,7 @@ use remex::{Config, Protection};
 use remex_dialects::Dialect;
 use remex_model::{Limits, SettingId};
 
-use super::parsers::{Count, List, RelatedTime, Size, Switch, Text, Time};
+use super::parsers::{Count, Invalid, List, RelatedTime, Size, Switch, Text, Time};
 use super::setting::{Group, Setting};
 use super::texts::{self, Dialects, Nodes};
 use crate::server::logs::{LogFilter, LogFormat};
@@ -64,7 +64,7 @@ settings! {
     )
     .details("Without it, this directory is in `--data-dir`");
 
-    LISTEN: Text<SocketAddr> = Setting::new(
+    LISTEN: Text<SocketAddr, Invalid> = Setting::new(
         Group::Node, "listen", Text("ADDR", texts::client_listen),
         "Address on which this node accepts requests of clients",
     )
@@ -77,7 +77,7 @@ settings! {
     .otherwise("made from --listen")
     .details("Other nodes give it to clients");
 
-    PEER_LISTEN: Text<SocketAddr> = Setting::new(
+    PEER_LISTEN: Text<SocketAddr, Invalid> = Setting::new(
         Group::Node, "peer-listen", Text("ADDR", texts::peer_listen),
         "Address on which this node accepts connections of the other nodes",
     )
@@ -95,7 +95,7 @@ settings! {
         "Accept connections of the other nodes on the port of --listen, instead of --peer-listen",
     );
 
-    DIALECT: List<Dialects> = Setting::new(
+    DIALECT: List<Dialects, Invalid> = Setting::new(
         Group::Node, "dialect", List("NAME[=ADDR]", texts::dialects),
         "Also serve the API of another store: raft-example=ADDR, hraftd=ADDR, raftexample=ADDR, \
          or tailfeather without an address; can be repeated",

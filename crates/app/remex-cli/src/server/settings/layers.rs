@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::env;
 use std::path::Path;
 
+use remex_input::hint::NodeOption::{self, Name};
 use remex_input::path::{expand_home, starts_with_home};
 use remex_input::text;
 
@@ -12,6 +13,7 @@ use super::definitions::{
     ALL, CLUSTER_FILE, EXPECT, FIRST_START, JOIN, NAME, PEER_LISTEN, SINGLE_PORT, WAIT, find,
 };
 use super::flags::Flags;
+use super::parsers::Invalid;
 use super::parsers::{Parser, Switch};
 use super::setting::Setting;
 use super::{cluster_file, file};
@@ -77,9 +79,9 @@ impl Layers {
         let Some((path, origin)) = self.text(&CLUSTER_FILE) else { return Ok(()) };
         let Some((name, _)) = self.text(&NAME) else {
             return Err(Failure::usage(format!(
-                "{origin}: {path} lists several nodes, and --name does not select one of them"
+                "{origin}: {path} lists several nodes, and {Name} does not select one of them"
             ))
-            .remedy("add --name with the node_id of this node"));
+            .remedy(format!("add {Name} with the node_id of this node")));
         };
         let file = self.value(&CLUSTER_FILE)?;
         let path = file.display().to_string();
@@ -151,7 +153,7 @@ impl Layers {
     pub(super) fn given(&self, setting: &Setting) -> Option<(&str, String)> {
         let name = setting.name;
         if let Some((_, text)) = self.flags.0.iter().find(|(flag, _)| *flag == name) {
-            return Some((text, format!("--{name}")));
+            return Some((text, NodeOption::render_setting(name)));
         }
         let variable = setting.variable();
         if let Some(text) = self.variables.get(&variable).filter(|text| !text.is_empty()) {
@@ -187,8 +189,8 @@ impl Layers {
 
     /// Returns the value of a setting or its default as text, and the source of the value for error messages.
     fn text(&self, setting: &Setting) -> Option<(String, String)> {
-        let default =
-            || Some((setting.default_text()?, format!("--{} (default value)", setting.name)));
+        let origin = || format!("{} (default value)", NodeOption::render_setting(setting.name));
+        let default = || Some((setting.default_text()?, origin()));
         self.given(setting).map(|(text, origin)| (text.to_owned(), origin)).or_else(default)
     }
 
@@ -196,13 +198,15 @@ impl Layers {
     fn parse_with<T>(
         &self,
         setting: &Setting,
-        parse: impl FnOnce(&str) -> Result<T, String>,
+        parse: impl FnOnce(&str) -> Result<T, Invalid>,
     ) -> Result<Option<T>, Failure> {
         let Some((text, origin)) = self.text(setting) else { return Ok(None) };
-        let invalid = |why: String| match why.contains(super::texts::UNRESOLVED) {
+        let invalid = |error| match error {
+            Invalid::Text(why) => Failure::usage(format!("{origin}: '{text}' is invalid: {why}")),
             // A service manager does not restart a node after a usage error.
-            true => Failure::new(Exit::Failure, format!("{origin}: '{text}': {why}")),
-            false => Failure::usage(format!("{origin}: '{text}' is invalid: {why}")),
+            Invalid::Unresolved(why) => {
+                Failure::new(Exit::Failure, format!("{origin}: '{text}': {why}"))
+            }
         };
         parse(&text).map(Some).map_err(invalid)
     }

@@ -27,21 +27,44 @@ pub(crate) trait Syntax {
     }
 }
 
+/// Why the text of a setting has no value.
+#[derive(Debug)]
+pub(crate) enum Invalid {
+    Text(String),
+    /// A host name has no address. The name server of a starting machine may know it soon.
+    Unresolved(String),
+}
+
+impl Invalid {
+    pub(super) fn reword(self, change: impl FnOnce(&str) -> String) -> Self {
+        match self {
+            Self::Text(why) => Self::Text(change(&why)),
+            Self::Unresolved(why) => Self::Unresolved(change(&why)),
+        }
+    }
+}
+
+impl From<String> for Invalid {
+    fn from(why: String) -> Self {
+        Self::Text(why)
+    }
+}
+
 /// Turns the text of a setting into its value.
 pub(crate) trait Parser: Syntax {
     type Value;
 
     /// Returns the value, or the reason why the text is invalid.
-    fn parse(&self, text: &str) -> Result<Self::Value, String>;
+    fn parse(&self, text: &str) -> Result<Self::Value, Invalid>;
 }
 
 /// A [`Parser`] whose type of value does not matter.
 pub(crate) trait AnyParser: Syntax {
-    fn check(&self, text: &str) -> Result<(), String>;
+    fn check(&self, text: &str) -> Result<(), Invalid>;
 }
 
 impl<P: Parser> AnyParser for P {
-    fn check(&self, text: &str) -> Result<(), String> {
+    fn check(&self, text: &str) -> Result<(), Invalid> {
         self.parse(text).map(drop)
     }
 }
@@ -58,35 +81,35 @@ impl Syntax for Switch {
 impl Parser for Switch {
     type Value = bool;
 
-    fn parse(&self, text: &str) -> Result<bool, String> {
+    fn parse(&self, text: &str) -> Result<bool, Invalid> {
         let number = Unit::Switch.parse(text);
         number
             .map(|number| number != 0)
-            .map_err(|_on_or_off| "the value must be true or false".into())
+            .map_err(|_on_or_off| Invalid::Text("the value must be true or false".into()))
     }
 }
 
 /// A value with its placeholder and the function that parses it.
-pub(crate) struct Text<T>(pub(super) &'static str, pub(super) fn(&str) -> Result<T, String>);
+pub(crate) struct Text<T, E = String>(pub(super) &'static str, pub(super) fn(&str) -> Result<T, E>);
 
-impl<T> Syntax for Text<T> {
+impl<T, E> Syntax for Text<T, E> {
     fn placeholder(&self) -> Option<&'static str> {
         Some(self.0)
     }
 }
 
-impl<T> Parser for Text<T> {
+impl<T, E: Into<Invalid>> Parser for Text<T, E> {
     type Value = T;
 
-    fn parse(&self, text: &str) -> Result<T, String> {
-        self.1(text)
+    fn parse(&self, text: &str) -> Result<T, Invalid> {
+        self.1(text).map_err(Into::into)
     }
 }
 
 /// Like [`Text`], for an option that can be repeated. The function gets all values, separated by commas.
-pub(crate) struct List<T>(pub(super) &'static str, pub(super) fn(&str) -> Result<T, String>);
+pub(crate) struct List<T, E = String>(pub(super) &'static str, pub(super) fn(&str) -> Result<T, E>);
 
-impl<T> Syntax for List<T> {
+impl<T, E> Syntax for List<T, E> {
     fn placeholder(&self) -> Option<&'static str> {
         Some(self.0)
     }
@@ -96,11 +119,11 @@ impl<T> Syntax for List<T> {
     }
 }
 
-impl<T> Parser for List<T> {
+impl<T, E: Into<Invalid>> Parser for List<T, E> {
     type Value = T;
 
-    fn parse(&self, text: &str) -> Result<T, String> {
-        self.1(text)
+    fn parse(&self, text: &str) -> Result<T, Invalid> {
+        self.1(text).map_err(Into::into)
     }
 }
 
@@ -120,10 +143,10 @@ impl Syntax for Count {
 impl Parser for Count {
     type Value = usize;
 
-    fn parse(&self, text: &str) -> Result<usize, String> {
+    fn parse(&self, text: &str) -> Result<usize, Invalid> {
         let (min, max) = (self.0.start(), self.0.end());
         let count = text.trim().parse().ok().filter(|count| self.0.contains(&(*count as u64)));
-        count.ok_or_else(|| format!("the value must be a number from {min} to {max}"))
+        count.ok_or_else(|| format!("the value must be a number from {min} to {max}").into())
     }
 }
 
@@ -147,14 +170,16 @@ impl Syntax for Size {
 impl Parser for Size {
     type Value = usize;
 
-    fn parse(&self, text: &str) -> Result<usize, String> {
+    fn parse(&self, text: &str) -> Result<usize, Invalid> {
         let bytes = units::size(text)?;
         match (*self.0.start(), *self.0.end()) {
-            (1, _) if bytes == 0 => Err("the size must be at least 1 byte".to_owned()),
+            (1, _) if bytes == 0 => Err("the size must be at least 1 byte".to_owned().into()),
             (min, _) if (bytes as u64) < min => {
-                Err(format!("the size must be at least {min} bytes"))
+                Err(format!("the size must be at least {min} bytes").into())
             }
-            (_, max) if bytes as u64 > max => Err(format!("the size must be at most {max} bytes")),
+            (_, max) if bytes as u64 > max => {
+                Err(format!("the size must be at most {max} bytes").into())
+            }
             _ => Ok(bytes),
         }
     }
@@ -184,11 +209,15 @@ impl Syntax for Time {
 impl Parser for Time {
     type Value = u64;
 
-    fn parse(&self, text: &str) -> Result<u64, String> {
+    fn parse(&self, text: &str) -> Result<u64, Invalid> {
         let ms = u64::try_from(units::duration(text)?.as_millis()).unwrap_or(u64::MAX);
         match (*self.0.start(), *self.0.end()) {
-            (min, _) if ms < min => Err(format!("the time must be at least {}", format_time(min))),
-            (_, max) if ms > max => Err(format!("the time must be at most {}", format_time(max))),
+            (min, _) if ms < min => {
+                Err(format!("the time must be at least {}", format_time(min)).into())
+            }
+            (_, max) if ms > max => {
+                Err(format!("the time must be at most {}", format_time(max)).into())
+            }
             _ => Ok(ms),
         }
     }
@@ -215,7 +244,7 @@ impl Syntax for RelatedTime {
 impl Parser for RelatedTime {
     type Value = u64;
 
-    fn parse(&self, text: &str) -> Result<u64, String> {
+    fn parse(&self, text: &str) -> Result<u64, Invalid> {
         Time(*self.0.start()..=u64::MAX).parse(text)
     }
 }

@@ -2,6 +2,8 @@
 
 use std::net::{IpAddr, SocketAddr};
 
+use remex_input::hint::NodeOption::PeerListen;
+
 use crate::terminal::exit::Failure;
 
 /// Checks that no two addresses overlap. Each address comes with the name of its setting.
@@ -20,7 +22,7 @@ pub(super) fn check(addresses: &[(String, SocketAddr)]) -> Result<(), Failure> {
                  includes the other"
             ),
         };
-        let remedy = match second == "--peer-listen" {
+        let remedy = match second == PeerListen.to_string() {
             true => "choose another port, or add --single-port to use one port for both",
             false => "choose another port",
         };

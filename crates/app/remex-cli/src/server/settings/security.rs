@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use remex::SecurityOptions;
 use remex_http::TlsClients;
+use remex_input::hint::NodeOption::{RequireClientCert, SecurityTransition};
 use remex_tls::Files;
 
 use super::definitions::{
@@ -51,8 +52,10 @@ impl SecuritySettings {
             (false, true) => TlsClients::WithCertificate,
             (true, false) => TlsClients::AlsoPlain,
             (true, true) => {
-                return Err(Failure::usage("--security-transition accepts clients without TLS")
-                    .remedy("add --require-client-cert when you remove --security-transition"));
+                return Err(Failure::usage(format!(
+                    "{SecurityTransition} accepts clients without TLS"
+                ))
+                .remedy(format!("add {RequireClientCert} when you remove {SecurityTransition}")));
             }
         };
         let join_token = match layers.optional(&TOKEN_FILE)? {

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use remex::Config;
 use remex_client::Endpoint;
 use remex_dialects::Dialect;
+use remex_input::hint::NodeOption::{self, Listen, PeerAdvertise, PeerListen};
 use remex_model::{Limits, SettingId};
 
 use super::layers::Layers;
@@ -137,8 +138,9 @@ fn mirror(layers: &Layers) -> Result<Option<MirrorSettings>, Failure> {
         (SOURCE_PASSWORD_FILE.name, SOURCE_USER.name),
     ] {
         if layers.is_given(given) && !layers.is_given(needed) {
-            return Err(Failure::usage(format!("--{given} needs --{needed}"))
-                .remedy(format!("add --{needed}, or leave --{given} out")));
+            let [given, needed] = [given, needed].map(NodeOption::render_setting);
+            return Err(Failure::usage(format!("{given} needs {needed}"))
+                .remedy(format!("add {needed}, or leave {given} out")));
         }
     }
     let password_file = layers.optional(&SOURCE_PASSWORD_FILE)?;
@@ -164,9 +166,9 @@ fn peer_listen(
     }
     if layers.is_given(setting::PEER_LISTEN.name) && peer_listen != listen {
         let message = format!(
-            "--peer-listen is {peer_listen}, but with --single-port the other nodes connect to {listen}"
+            "{PeerListen} is {peer_listen}, but with --single-port the other nodes connect to {listen}"
         );
-        return Err(Failure::usage(message).remedy("leave --peer-listen out"));
+        return Err(Failure::usage(message).remedy(format!("leave {PeerListen} out")));
     }
     Ok(listen)
 }
@@ -177,12 +179,13 @@ fn check_ports(
     node: &Config,
     dialects: &[(Dialect, SocketAddr)],
 ) -> Result<(), Failure> {
-    let mut addresses = vec![("--listen".to_owned(), listen)];
+    let mut addresses = vec![(Listen.to_string(), listen)];
     if !node.single_port {
-        addresses.push(("--peer-listen".to_owned(), node.peer_listen));
+        addresses.push((PeerListen.to_string(), node.peer_listen));
     }
-    let dialects = dialects.iter();
-    addresses.extend(dialects.map(|(dialect, address)| (format!("--dialect {dialect}"), *address)));
+    for (dialect, address) in dialects {
+        addresses.push((NodeOption::render_dialect(dialect.protocol().name, ""), *address));
+    }
     ports::check(&addresses)
 }
 
@@ -202,8 +205,9 @@ fn check(node: &Config, join_urls: &[Endpoint]) -> Result<(), Failure> {
     if is_reachable || node.join.is_empty() {
         return Ok(());
     }
-    Err(Failure::usage(format!("other nodes cannot connect to {}", node.peer_listen))
-        .remedy("add --peer-advertise HOST:PORT with an address that the other nodes can reach"))
+    Err(Failure::usage(format!("other nodes cannot connect to {}", node.peer_listen)).remedy(
+        format!("add {PeerAdvertise} HOST:PORT with an address that the other nodes can reach"),
+    ))
 }
 
 /// Returns the limits that apply until the cluster has stored its own. An upgrade does not change their defaults, because

@@ -1,6 +1,6 @@
 //! What the definition of a setting consists of.
 
-use super::parsers::{AnyParser, Parser, Syntax};
+use super::parsers::{AnyParser, Invalid, Parser, Syntax};
 
 /// The heading under which `remex serve --help` lists a setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -101,7 +101,7 @@ impl<P: Parser> Setting<P> {
 impl Setting {
     /// Returns the reason why the text is not a value of the setting.
     pub(crate) fn check(&self, text: &str) -> Result<(), String> {
-        self.parser.check(text)
+        self.parser.check(text).map_err(|(Invalid::Text(why) | Invalid::Unresolved(why))| why)
     }
 }
 

@@ -10,6 +10,7 @@ use remex_input::address::{Address, CLIENT_PORT, PEER_PORT, Scheme, split_list};
 use remex_input::path::expand_home;
 use remex_model::check_node_name;
 
+use super::parsers::Invalid;
 use crate::server::logs::LogFormat;
 
 pub(super) fn path(text: &str) -> Result<PathBuf, String> {
@@ -25,26 +26,25 @@ pub(super) fn name(text: &str) -> Result<String, String> {
     check_node_name(text).map(|()| text.to_owned())
 }
 
-pub(super) fn client_listen(text: &str) -> Result<SocketAddr, String> {
+pub(super) fn client_listen(text: &str) -> Result<SocketAddr, Invalid> {
     listen_address(text, Some(CLIENT_PORT))
 }
 
-pub(super) fn peer_listen(text: &str) -> Result<SocketAddr, String> {
+pub(super) fn peer_listen(text: &str) -> Result<SocketAddr, Invalid> {
     listen_address(text, Some(PEER_PORT))
 }
 
-/// Part of the error for a host name without an address. The name server of a starting machine may know it soon.
-pub(super) const UNRESOLVED: &str = "cannot resolve the host name";
-
 /// Parses an address to listen on. Host names are resolved.
-fn listen_address(text: &str, default_port: Option<u16>) -> Result<SocketAddr, String> {
+fn listen_address(text: &str, default_port: Option<u16>) -> Result<SocketAddr, Invalid> {
     const WANT: &str = "an address has a host and a port, such as 127.0.0.1:7480";
     let address = without_tls(Address::parse_listen(text)?)?;
-    let address = address.authority(address.port.or(default_port).ok_or(WANT)?);
-    let mut found = address
-        .to_socket_addrs()
-        .map_err(|error| format!("{UNRESOLVED}: {error}; check the name, or use an IP address"))?;
-    found.next().ok_or_else(|| WANT.to_owned())
+    let address = address.authority(address.port.or(default_port).ok_or(WANT.to_owned())?);
+    let mut found = address.to_socket_addrs().map_err(|error| {
+        Invalid::Unresolved(format!(
+            "cannot resolve the host name: {error}; check the name, or use an IP address"
+        ))
+    })?;
+    found.next().ok_or_else(|| WANT.to_owned().into())
 }
 
 /// Refuses `https://`, which would suggest that the address turns on TLS.
@@ -133,19 +133,20 @@ fn invalid_part(part: &str, why: &str) -> String {
 pub(super) type Dialects = (Vec<(Dialect, SocketAddr)>, Vec<Dialect>);
 
 /// Parses a list of `NAME=ADDR` and `NAME`.
-pub(super) fn dialects(text: &str) -> Result<Dialects, String> {
+pub(super) fn dialects(text: &str) -> Result<Dialects, Invalid> {
     let (mut own_address, mut client_port) = (Vec::new(), Vec::new());
     for part in parts(text) {
         let (name, place) = part.split_once('=').unwrap_or((part, ""));
         let (name, place) = (name.trim(), place.trim());
         let dialect: Dialect = name.parse().map_err(|why: String| invalid_part(name, &why))?;
         if part.contains('=') {
-            let address = listen_address(place, None).map_err(|why| invalid_part(place, &why))?;
+            let address = listen_address(place, None)
+                .map_err(|error| error.reword(|why| invalid_part(place, why)))?;
             own_address.push((dialect, address));
         } else if dialect.fits_client_port() {
             client_port.push(dialect);
         } else {
-            return Err(format!("the API {name} needs an address: {name}=HOST:PORT"));
+            return Err(format!("the API {name} needs an address: {name}=HOST:PORT").into());
         }
     }
     Ok((own_address, client_port))

@@ -32,6 +32,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use remex_input::hint::NodeOption::{LogDir, SnapshotDir};
 use remex_input::lookup::{self, Need};
 
 use self::places_file::{OWNER, OwnerFile, PlacesFile};
@@ -64,11 +65,19 @@ impl DataPart {
         }
     }
 
-    fn setting(self) -> &'static str {
+    fn setting(self) -> String {
         match self {
-            Self::Log => "--log-dir",
-            Self::Engine => "--engine-dir",
-            Self::Snapshots => "--snapshot-dir",
+            Self::Log => LogDir.to_string(),
+            Self::Engine => "--engine-dir".to_owned(),
+            Self::Snapshots => SnapshotDir.to_string(),
+        }
+    }
+
+    fn can_omit_setting(self) -> bool {
+        match self {
+            Self::Log => !LogDir.is_always_set(),
+            Self::Engine => true,
+            Self::Snapshots => !SnapshotDir.is_always_set(),
         }
     }
 }
@@ -374,10 +383,14 @@ fn check_moved(
         return Ok(());
     }
     let (old, new, setting) = (old.display(), new.display(), part.setting());
+    let choice = match part.can_omit_setting() {
+        true => format!("Omit {setting}, or move"),
+        false => "Move".to_owned(),
+    };
     // The command uses `cp` and `sync`. Between file systems, `mv` would delete the old files before the new
     // ones are on disk.
     Err(OpenError::Identity(format!(
-        "{setting} is {new}, but the {name} of this node is in {old}. Omit {setting}, or move the \
+        "{setting} is {new}, but the {name} of this node is in {old}. {choice} the \
          {name} while the node is stopped: run `mkdir -p {new} && cp -a {old}/owner {old}/{name} \
          {new}/ && sync && rm -r {old}/{name}`, and start the node with {setting} {new} again"
     )))

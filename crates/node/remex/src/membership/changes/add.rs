@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use remex_input::hint::NodeOption::PeerAdvertise;
 use remex_model::{
     Error, ErrorCode, Member, MemberChange, MemberRole, Membership, NodeId, VotingRole,
 };
@@ -178,7 +179,7 @@ impl<'a> Admission<'a> {
                 "{} responds at {}, the address of {}",
                 other.member.name, member.peer_address, member.name
             );
-            let hint = "give each node its own --peer-advertise";
+            let hint = format!("give each node its own {PeerAdvertise}");
             return Err(Error::new(ErrorCode::Conflict, detail).hint(hint).into());
         }
         let reserved = find_reservation(self.local, &membership, &member).await;
@@ -196,8 +197,9 @@ impl<'a> Admission<'a> {
                 "node {pending} was still running a moment ago at {}, the address of {}",
                 member.peer_address, member.name
             );
-            let hint = "stop the running node first, or start the new node with another \
-                --peer-advertise";
+            let hint = format!(
+                "stop the running node first, or start the new node with another {PeerAdvertise}"
+            );
             return Err(Error::new(ErrorCode::MemberExists, detail).hint(hint).into());
         }
         let mut steps = match plan_join(&membership, cluster.id, member.clone(), alive)? {

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use remex_input::option_names::OptionNames;
 use remex_model::{
     ClusterVersion, Context, Effect, Error, ErrorCode, MemberAction, MemberRequest, NodeId,
     SupportedVersions, Term,
@@ -30,13 +29,11 @@ const GRACE: Duration = Duration::from_millis(500);
 #[derive(Debug)]
 pub(crate) struct LeaderClient {
     local: Arc<LocalNode>,
-    /// Adapts the leader's advice to the command line of this node.
-    option_names: OptionNames,
 }
 
 impl LeaderClient {
-    pub(crate) fn new(local: Arc<LocalNode>, option_names: OptionNames) -> Self {
-        Self { local, option_names }
+    pub(crate) fn new(local: Arc<LocalNode>) -> Self {
+        Self { local }
     }
 
     /// Changes the membership, and waits until the change is complete. Returns the member after the change,
@@ -63,8 +60,7 @@ impl LeaderClient {
         match self.request_leader(context, request, &mut may_be_applied).await {
             Ok(PeerResponse::MembershipChanged { member, role }) => Ok((member, role)),
             Ok(other) => Err(unexpected(&other)),
-            Err(mut error) => {
-                error.hint = error.hint.map(|hint| self.option_names.translate(&hint));
+            Err(error) => {
                 let is_gone = may_be_applied && error.code == ErrorCode::MemberNotFound;
                 target.filter(|_| is_gone).ok_or(error)
             }

@@ -1,6 +1,8 @@
 //! Decisions of the leader about changes of the membership, as functions without side effects.
 
 use remex_consensus::{ChangeRefusal, Progress};
+use remex_input::hint::Hint::EmptyData;
+use remex_input::hint::NodeOption::Name;
 use remex_model::{
     ClusterId, Error, ErrorCode, Member, Membership, MembershipError, NodeId, VotingRole,
 };
@@ -54,7 +56,7 @@ pub(super) fn plan_join(
                 "{name} has the id of the member {} ({}), but another data directory",
                 known.name, known.id
             );
-            let hint = "start the node with an empty --data-dir, not with a copy of another node";
+            let hint = format!("start the node with {EmptyData}, not with a copy of another node");
             Error::new(ErrorCode::Conflict, detail).hint(hint)
         }
         JoinRefusal::Removed => removed_error(&name, cluster),
@@ -77,8 +79,9 @@ fn name_taken(old: &Member, id: NodeId, address: &str) -> Error {
          has the same name",
         old.name, old.peer_address, old.id
     );
-    let hint = "start the new node with another --name; to replace the existing member, stop it \
-        first";
+    let hint = format!(
+        "start the new node with another {Name}; to replace the existing member, stop it first"
+    );
     Error::new(ErrorCode::MemberExists, detail).hint(hint)
 }
 
@@ -118,7 +121,7 @@ pub(super) fn check_invitable(
         | Phase::Promised { cluster: node_cluster, .. } => {
             let detail = format!("{name} is joining cluster {node_cluster}");
             Err(conflict(detail)
-                .hint("wait until the node has joined, or start it with an empty --data-dir"))
+                .hint(format!("wait until the node has joined, or start it with {EmptyData}")))
         }
     }
 }
@@ -177,7 +180,7 @@ fn invalid_change(invalid: &MembershipError) -> Error {
         MembershipError::Exists { .. } => Error::new(ErrorCode::MemberExists, detail),
         MembershipError::NotFound(_) => Error::new(ErrorCode::MemberNotFound, detail),
         MembershipError::Removed(_) => Error::new(ErrorCode::Conflict, detail)
-            .hint("start the node with an empty --data-dir, so that it gets a new id"),
+            .hint(format!("start the node with {EmptyData}, so that it gets a new id")),
         MembershipError::NoVoters => Error::new(ErrorCode::WouldLoseQuorum, detail)
             .hint("add or promote another member first"),
         MembershipError::NotStarted(_) => Error::new(ErrorCode::Conflict, detail)

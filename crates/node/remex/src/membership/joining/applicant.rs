@@ -3,6 +3,7 @@
 use std::io;
 use std::time::Instant;
 
+use remex_input::hint::Hint::{JoinList, ProvideCertificate};
 use remex_model::{ClusterId, ErrorCode, Member};
 
 use super::discovery::contact_listed_nodes;
@@ -12,8 +13,8 @@ use crate::config::timeouts::{JOIN_RESPONSE_MAX, NAME_TAKEN_MAX, START_MAX};
 use crate::disk::first_peer;
 use crate::disk::identity::Phase;
 use crate::membership::local::LocalNode;
-use crate::peers::protocol::authenticate::REFUSAL;
 use crate::peers::protocol::client::{RequestError, send_request_to_leader};
+use crate::peers::protocol::handshake::Refusal;
 use crate::peers::protocol::request::PeerRequest;
 use crate::peers::protocol::response::PeerResponse;
 
@@ -149,8 +150,8 @@ impl<'a> Applicant<'a> {
         }
         let nodes = round.nodes.len();
         format!(
-            "none of the listed nodes belongs to a cluster; to create one, start all {nodes} nodes \
-             with the same --join list of {nodes} addresses and --expect {nodes}"
+            "none of the listed nodes belongs to a cluster; to create one, start all {nodes} \
+             nodes with the same {JoinList} of {nodes} addresses and --expect {nodes}"
         )
     }
 
@@ -193,10 +194,7 @@ impl<'a> Applicant<'a> {
 fn describe_request_error(error: &RequestError) -> String {
     match error.source.kind() {
         io::ErrorKind::TimedOut => "the node did not respond in time".to_owned(),
-        _ if error.to_string().ends_with(REFUSAL) => format!(
-            "{error}; a node without a certificate needs --token-file with a token of `remex cluster \
-             join-token`"
-        ),
+        _ if Refusal::is_authentication(&error.source) => format!("{error}; {ProvideCertificate}"),
         _ => error.to_string(),
     }
 }

@@ -25,6 +25,7 @@
 
 use std::sync::Arc;
 
+use remex_input::hint::Hint::JoinList;
 use remex_model::{ClusterId, Member, NodeId};
 
 use super::claim::Claims;
@@ -117,8 +118,8 @@ impl Creator {
                 let Some(pending) = round.pending(&new_nodes, local)? else {
                     tracing::debug!(
                         target: LOG_TARGET,
-                        "this node did not respond at any address in the --join list; waiting until \
-                         another node creates the cluster"
+                        "this node did not respond at any address in the {JoinList}; waiting \
+                         until another node creates the cluster"
                     );
                     return Ok(());
                 };

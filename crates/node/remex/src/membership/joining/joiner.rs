@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use remex_input::option_names::OptionNames;
+use remex_input::hint::Hint::JoinList;
+use remex_input::hint::NodeOption::Name;
 use remex_model::{ClusterId, NodeId};
 
 use super::applicant::Applicant;
@@ -73,10 +74,9 @@ impl Joiner {
         local: Arc<LocalNode>,
         invitations: Arc<Invitations>,
         claims: Arc<Claims>,
-        option_names: OptionNames,
     ) -> Self {
         let creator = Creator::new(Arc::clone(&local), claims);
-        Self { local, invitations, creator, problem: JoinProblem::new(option_names) }
+        Self { local, invitations, creator, problem: JoinProblem::default() }
     }
 
     /// Waits until this node belongs to a cluster. The caller has stopped the replica.
@@ -231,7 +231,7 @@ fn check_unique_names(nodes: &Nodes, local: NodeId) -> Result<(), OpenError> {
     let Some((own, _)) = nodes.get(&local) else { return Ok(()) };
     match new().find(|(other, _)| other.id != local && other.name == own.name) {
         Some((other, _)) => Err(OpenError::Identity(format!(
-            "this node ({}) and the node at {} are both called {}: give each node its own --name",
+            "this node ({}) and the node at {} are both called {}: give each node its own {Name}",
             own.peer_address, other.peer_address, own.name
         ))),
         None => Ok(()),
@@ -260,7 +260,7 @@ fn describe_connected_nodes(round: &DiscoveryRound, expect: usize, others: &[Clu
     if others.len() > 1 {
         let ids: Vec<String> = others.iter().map(ClusterId::to_string).collect();
         return format!(
-            "the nodes of the --join list belong to different clusters ({}); list only nodes of \
+            "the nodes of the {JoinList} belong to different clusters ({}); list only nodes of \
              the cluster that this node should join",
             ids.join(", ")
         );
@@ -269,7 +269,7 @@ fn describe_connected_nodes(round: &DiscoveryRound, expect: usize, others: &[Clu
     let mut text = describe_running(&names, expect);
     for (reason, addresses) in &round.wrong_addresses {
         text.push_str(&format!(
-            "; wrong addresses in the --join list: {}: {reason}",
+            "; wrong addresses in the {JoinList}: {}: {reason}",
             addresses.join(", ")
         ));
     }
@@ -283,7 +283,7 @@ fn describe_connected_nodes(round: &DiscoveryRound, expect: usize, others: &[Clu
         .collect();
     if !silent.is_empty() {
         let silent = silent.join(", ");
-        text.push_str(&format!("; start the nodes at {silent} with the same --join list"));
+        text.push_str(&format!("; start the nodes at {silent} with the same {JoinList}"));
     }
     text
 }

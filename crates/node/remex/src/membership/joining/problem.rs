@@ -3,20 +3,13 @@
 use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
-use remex_input::option_names::OptionNames;
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct JoinProblem {
-    /// Adapts advice to the command line of this node. The caller of the node adapts the errors that stop it.
-    option_names: OptionNames,
     text: ArcSwapOption<String>,
 }
 
 impl JoinProblem {
-    pub(crate) fn new(option_names: OptionNames) -> Self {
-        Self { option_names, text: ArcSwapOption::default() }
-    }
-
     pub(crate) fn get(&self) -> Option<Arc<String>> {
         self.text.load_full()
     }
@@ -27,7 +20,7 @@ impl JoinProblem {
 
     /// Returns the published text if it has changed, so that the caller logs it once.
     pub(super) fn publish(&self, text: &str) -> Option<Arc<String>> {
-        let text = Arc::new(self.option_names.translate(text));
+        let text = Arc::new(text.to_owned());
         let before = self.text.swap(Some(Arc::clone(&text))).unwrap_or_default();
         (text != before).then_some(text)
     }

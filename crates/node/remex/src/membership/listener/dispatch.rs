@@ -1,7 +1,9 @@
 //! Passes each request of another node to the part that handles it.
 
+use std::pin::pin;
 use std::sync::Weak;
 
+use remex_input::hint::Reader;
 use remex_model::{ClusterId, Error, ErrorCode, NodeId};
 
 use super::adoption;
@@ -43,17 +45,20 @@ async fn dispatch(
     request: PeerRequest,
 ) -> Result<PeerResponse, LeaderError> {
     let MembershipParts { local, claims, .. } = parts;
+    // The other node shows a refusal to its operator, who may use another command line.
+    let operator = Reader::Operator(from.front_end);
     Ok(match request {
         PeerRequest::Describe => local.describe().await,
         PeerRequest::Promise { .. } | PeerRequest::Release { .. } | PeerRequest::Created { .. } => {
             handle_creator_request(local, claims, &from.node, request)?
         }
         PeerRequest::Join { member, cluster } => {
-            handle_join(local, from, member, cluster, parts.refuses_removed_members).await?
+            let joining = handle_join(local, from, member, cluster, parts.refuses_removed_members);
+            operator.scope(pin!(joining)).await?
         }
         PeerRequest::Invite { cluster } => parts.invitations.handle(from, cluster).await?,
         PeerRequest::Lead { request, ttl_ms } => {
-            handle_leader_request(local, from, request, ttl_ms).await?
+            operator.scope(pin!(handle_leader_request(local, from, request, ttl_ms))).await?
         }
         PeerRequest::Adopt => adoption::confirm(local, from)?,
         PeerRequest::FirstState => adoption::send_first_state(local, from).await?,

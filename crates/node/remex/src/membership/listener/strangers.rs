@@ -3,6 +3,7 @@
 use std::io;
 
 use bytes::{Bytes, BytesMut};
+use remex_input::hint::NodeOption::{Listen, PeerListen};
 use remex_model::{Error, ErrorCode};
 use remex_tls::{Stream, Verified};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -113,8 +114,7 @@ async fn refuse_http(stream: &mut TcpStream, client_url: &str) -> io::Result<()>
         "title": "Wrong port",
         "status": 421,
         "code": "wrong_port",
-        "detail": "this is the port for other nodes (--peer-listen), not the port for clients \
-         (--listen)",
+        "detail": format!("this is the port for other nodes ({PeerListen}), not the port for clients ({Listen})"),
         "hint": format!("send the request to {client_url}"),
         "outcome": "not_applied",
         "retryable": false,

@@ -75,6 +75,7 @@ fn handshake(cluster: ClusterId) -> Handshake {
         supports: remex_model::SupportedVersions::OWN,
         reads_reports: true,
         is_observable: true,
+        front_end: remex_input::hint::FrontEnd::Serve,
     }
 }
 

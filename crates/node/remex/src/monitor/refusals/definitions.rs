@@ -2,7 +2,7 @@
 
 use remex_model::RefusalCause;
 
-/// In a title, this stands for the name of the member. A title without it is about the whole cluster.
+/// In a title, this stands for the name of the member.
 pub(super) const MEMBER: &str = "{member}";
 
 /// In a fix, this stands for the client URL of the member.
@@ -21,6 +21,8 @@ pub(super) struct Definition {
 
 pub(super) struct Advice {
     pub(super) title: &'static str,
+    /// Whether the finding is about one member, and not the whole cluster.
+    pub(super) is_local: bool,
     /// The sentences that lead to the fix.
     pub(super) step: &'static str,
     pub(super) fix: &'static str,
@@ -51,6 +53,7 @@ pub(super) const DEFINITIONS: &[Definition] = &[
         is_critical: false,
         advice: Some(Advice {
             title: "The cluster refuses requests that need a higher cluster version",
+            is_local: false,
             step: "Start the members that are down, and upgrade those with an earlier release. \
                    To list the members:",
             fix: "remex status",
@@ -62,6 +65,7 @@ pub(super) const DEFINITIONS: &[Definition] = &[
         is_critical: true,
         advice: Some(Advice {
             title: "The alarm NOSPACE refuses the puts of etcd clients",
+            is_local: false,
             step: "The data has exceeded --quota-backend-bytes, or a client has raised the \
                    alarm. Delete keys, or restart the nodes with a larger quota. Then clear the \
                    alarm, with your usual credentials for etcdctl:",
@@ -74,6 +78,7 @@ pub(super) const DEFINITIONS: &[Definition] = &[
         is_critical: true,
         advice: Some(Advice {
             title: "The alarm CORRUPT refuses the writes of etcd clients",
+            is_local: false,
             step: "Only a client raises this alarm, and `remex audit` shows which one. Once you \
                    trust the data, clear the alarm, with your usual credentials for etcdctl:",
             fix: DISARM,
@@ -85,6 +90,7 @@ pub(super) const DEFINITIONS: &[Definition] = &[
         is_critical: false,
         advice: Some(Advice {
             title: "A quota refuses writes",
+            is_local: false,
             step: "Delete keys, revoke leases, or let root raise the quota. To see the limits \
                    and their usage:",
             fix: "remex quota ls",
@@ -96,6 +102,7 @@ pub(super) const DEFINITIONS: &[Definition] = &[
         is_critical: false,
         advice: Some(Advice {
             title: "A quota refuses requests or watches on {member}",
+            is_local: true,
             step: "Send fewer requests, close watches, or let root raise the quota. To see the \
                    limits:",
             fix: "remex quota ls",
@@ -107,6 +114,7 @@ pub(super) const DEFINITIONS: &[Definition] = &[
         is_critical: false,
         advice: Some(Advice {
             title: "The cluster refuses new leases",
+            is_local: false,
             step: "Revoke unused leases, or attach several keys to one lease. To list the \
                    leases:",
             fix: "remex lease ls",
@@ -118,6 +126,7 @@ pub(super) const DEFINITIONS: &[Definition] = &[
         is_critical: false,
         advice: Some(Advice {
             title: "The cluster refuses new sessions",
+            is_local: false,
             step: "Let each program reuse one client, or close its sessions. To see which \
                    prefixes are busy:",
             fix: "remex top",
@@ -129,6 +138,7 @@ pub(super) const DEFINITIONS: &[Definition] = &[
         is_critical: false,
         advice: Some(Advice {
             title: "The cluster refuses to erase more keys",
+            is_local: false,
             step: "An erased key stays in a table until the history and the audit log no longer \
                    reach back to it. Wait, or lower history-age and audit-age. To see them:",
             fix: "remex settings",
@@ -140,6 +150,7 @@ pub(super) const DEFINITIONS: &[Definition] = &[
         is_critical: false,
         advice: Some(Advice {
             title: "The cluster refuses new users, roles or tokens",
+            is_local: false,
             step: "Remove the unused ones. To see the commands:",
             fix: "remex auth --help",
         }),
@@ -150,6 +161,7 @@ pub(super) const DEFINITIONS: &[Definition] = &[
         is_critical: false,
         advice: Some(Advice {
             title: "The cluster refuses new quotas",
+            is_local: false,
             step: "Remove unused quotas. To list them:",
             fix: "remex quota ls",
         }),
@@ -160,6 +172,7 @@ pub(super) const DEFINITIONS: &[Definition] = &[
         is_critical: false,
         advice: Some(Advice {
             title: "The cluster refuses settings for more prefixes",
+            is_local: false,
             step: "Remove the settings of other prefixes. Removed history settings still count \
                    for the time in history-age. To list the settings:",
             fix: "remex settings",
@@ -171,6 +184,7 @@ pub(super) const DEFINITIONS: &[Definition] = &[
         is_critical: false,
         advice: Some(Advice {
             title: "{member} refuses new connections",
+            is_local: true,
             step: "Spread the clients over the members, or raise a low limit for open files. To \
                    list the connections, run this on its machine:",
             fix: "ss -tn state established",
@@ -182,6 +196,7 @@ pub(super) const DEFINITIONS: &[Definition] = &[
         is_critical: false,
         advice: Some(Advice {
             title: "{member} refuses new watches and other streams",
+            is_local: true,
             step: "Close unused watches, spread them over the members, or raise a low limit for \
                    open files. To limit the watches of a user, see:",
             fix: "remex quota set --help",
@@ -193,6 +208,7 @@ pub(super) const DEFINITIONS: &[Definition] = &[
         is_critical: false,
         advice: Some(Advice {
             title: "{member} has no memory for more requests",
+            is_local: true,
             step: "Clients send many large requests at once, or read their responses slowly. To \
                    see which prefixes are busy:",
             fix: "remex top",
@@ -204,6 +220,7 @@ pub(super) const DEFINITIONS: &[Definition] = &[
         is_critical: false,
         advice: Some(Advice {
             title: "{member} is overloaded and refuses requests",
+            is_local: true,
             step: "Send fewer requests at a time, or limit a user with a quota. To see the load \
                    and the speed of the disks:",
             fix: "remex top",
@@ -215,6 +232,7 @@ pub(super) const DEFINITIONS: &[Definition] = &[
         is_critical: false,
         advice: Some(Advice {
             title: "{member} refuses to send more snapshots",
+            is_local: true,
             step: "Wait for the running downloads, or use another member. To list the members:",
             fix: "remex status",
         }),
@@ -225,6 +243,7 @@ pub(super) const DEFINITIONS: &[Definition] = &[
         is_critical: false,
         advice: Some(Advice {
             title: "{member} is a learner and refuses etcd clients",
+            is_local: true,
             step: "Promote it, or give the clients only the URLs of voters. To see the roles \
                    and the URLs:",
             fix: "remex status",

@@ -36,10 +36,10 @@ fn examine(monitor: &Monitor) -> impl Iterator<Item = (&'static Definition, Opti
 pub(crate) fn findings(monitor: &Monitor) -> Vec<Finding> {
     let own = monitor.node.local.member();
     let findings = examine(monitor).filter_map(|(definition, cause)| {
-        let (Advice { title, step, fix }, cause) = (definition.advice.as_ref()?, cause?);
+        let (Advice { title, is_local, step, fix }, cause) = (definition.advice.as_ref()?, cause?);
         let finding = Check::Clients.finding(
             definition.code,
-            title.contains(MEMBER).then_some(own.name.as_str()),
+            is_local.then_some(own.name.as_str()),
             title.replace(MEMBER, &own.name),
             format!("{cause} {step}").trim_start(),
             fix.replace(URL, &quoted(&own.client_url)),

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use remex_input::hint::NodeOption::Name;
 use remex_model::{Incarnation, Index, Member, MemberChange, MemberRole, Membership, NodeId, Term};
 
 use super::{Decision, Founding, Offer, Origin};
@@ -109,7 +110,7 @@ fn list_members(origin: &Origin, offers: &Offers, has_tls: bool) -> Result<Membe
         if !names.insert(member.name.clone()) {
             let name = member.name;
             return Err(OpenError::Config(format!(
-                "two members are called {name}; give each node its own --name"
+                "two members are called {name}; give each node its own {Name}"
             )));
         }
         // The members have reached each other at the stored addresses, whatever their options advertise.

@@ -52,9 +52,9 @@ use crate::disk::file_ops::{add_checksum, replace};
 use crate::disk::identity::{Identity, Phase};
 use crate::disk::names::FIRST_STATE;
 use crate::disk::peer_marks::PeerMarks;
-use crate::peers::protocol::authenticate::REFUSAL;
 use crate::peers::protocol::client::{RequestError, send_request};
 use crate::peers::protocol::handshake::Handshake;
+use crate::peers::protocol::handshake::Refusal;
 use crate::peers::protocol::request::PeerRequest;
 pub use crate::peers::protocol::response::Offer;
 use crate::peers::protocol::response::PeerResponse;
@@ -284,7 +284,7 @@ impl Adopter {
 fn explain(error: &io::Error) -> String {
     match remex_tls::explain_peer_failure(error, "this node", "that node") {
         Some(reason) => reason,
-        None if error.to_string() == REFUSAL => "its security settings differ".to_owned(),
+        None if Refusal::is_authentication(error) => "its security settings differ".to_owned(),
         None => {
             tracing::debug!(%error, "a member has not sent its offer");
             "Remex does not respond there".to_owned()

@@ -245,6 +245,7 @@ mod tests {
             supports: SupportedVersions::OWN,
             reads_reports: true,
             is_observable: true,
+            front_end: remex_input::hint::FrontEnd::Serve,
         }
     }
 

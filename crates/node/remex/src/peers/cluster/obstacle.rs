@@ -81,13 +81,24 @@ impl Cause {
 
     /// Returns what the operator can do for the member `name`.
     pub(crate) fn hint(self, name: &str) -> String {
+        match self.command() {
+            Some(command) => format!("{}: {command}", self.step(name)),
+            None => self.step(name),
+        }
+    }
+
+    /// Returns the command with which the hint ends.
+    pub(crate) fn command(self) -> Option<&'static str> {
+        (self == Self::Certificate).then_some("remex cert rotate --help")
+    }
+
+    /// Returns the hint without its command.
+    pub(crate) fn step(self, name: &str) -> String {
         match self {
             Self::Unreachable => format!("start {name}"),
             Self::NoData => format!("start {name} with the data directory of this cluster"),
             Self::Refused => format!("read the log of {name}"),
-            Self::Certificate => {
-                "give all nodes valid certificates of the same CA: remex cert rotate --help".into()
-            }
+            Self::Certificate => "give all nodes valid certificates of the same CA".into(),
             Self::Authentication => {
                 "start all nodes with TLS and the same CA, or with the same --peer-secret-file"
                     .into()

@@ -289,6 +289,7 @@ async fn handle_refusal(
         | RefusalCode::OtherCluster
         | RefusalCode::Other
         | RefusalCode::NotAMember
+        | RefusalCode::Authentication
         | RefusalCode::Clone => {}
     }
 }

@@ -2,8 +2,8 @@
 
 use crate::Security;
 use crate::peers::cluster::{Cause, Obstacle};
-use crate::peers::protocol::authenticate::REFUSAL;
 use crate::peers::protocol::connect::ConnectError;
+use crate::peers::protocol::handshake::Refusal;
 use crate::peers::protocol::handshake::RefusalCode;
 
 /// Returns why the node `local` has no connection to the member `remote`. Returns `None` if no node has responded.
@@ -15,18 +15,18 @@ pub(super) fn describe(
 ) -> Option<Obstacle> {
     let (cause, detail) = match error {
         ConnectError::Silent => return None,
-        ConnectError::Broken(error) if error.to_string() == REFUSAL => {
+        ConnectError::Broken(error) if Refusal::is_authentication(error) => {
             (Cause::Authentication, format!("{local} and {remote} have different peer secrets"))
         }
         ConnectError::Broken(error) => {
             (Cause::Certificate, remex_tls::explain_peer_failure(error, local, remote)?)
         }
-        ConnectError::Refused(refusal) if refusal.reason == REFUSAL => {
+        ConnectError::Refused(refusal) if refusal.code == RefusalCode::Authentication => {
             let detail =
                 format!("{remote} requires TLS or a peer secret that {local} does not use");
             (Cause::Authentication, detail)
         }
-        ConnectError::Distrusted(refusal) if refusal.reason == REFUSAL => {
+        ConnectError::Distrusted(refusal) if refusal.code == RefusalCode::Authentication => {
             let method = if security.tls.is_some() { "TLS" } else { "a peer secret" };
             (Cause::Authentication, format!("{local} uses {method}, but {remote} does not"))
         }

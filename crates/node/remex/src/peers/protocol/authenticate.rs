@@ -14,6 +14,7 @@
 use std::io;
 
 use bytes::{Bytes, BytesMut};
+use remex_input::older_servers::AUTHENTICATION_REFUSAL;
 use remex_ops::refused_connections::Cause;
 use remex_tls::{NONCE_BYTES, NodeTls, PeerSecret, Side, Stream, Verified, nonce};
 use tokio::net::TcpStream;
@@ -28,10 +29,6 @@ const PROCEED: u8 = 3;
 const TLS: u8 = 1;
 const SECRET: u8 = 2;
 pub(super) const JOIN_TOKEN: u8 = 3;
-
-/// The only text that a stranger receives.
-pub(crate) const REFUSAL: &str =
-    "authentication failed; all nodes need --tls with the same CA, or the same --peer-secret-file";
 
 /// A way to authenticate another node.
 #[derive(Clone, Copy)]
@@ -88,7 +85,7 @@ pub(super) async fn connect(
             let Some(nonces) = request(&mut socket, SECRET).await? else { return Ok(None) };
             send(&mut socket, &[&secret.prove(Side::Connecting, &nonces)]).await?;
             if !secret.verify(Side::Accepting, &nonces, &receive(&mut socket).await?) {
-                return Err(io::Error::other(REFUSAL));
+                return Err(io::Error::other(Refusal::authentication()));
             }
         }
     }
@@ -134,14 +131,25 @@ pub(crate) async fn accept(
             }
         }
     }
-    let refusal = HandshakeReply::Refused(Refusal::new(RefusalCode::Other, REFUSAL));
-    frame::write(&mut socket, |out| refusal.encode(Format::Fixed, out)).await?;
+    refuse(&mut socket, first).await?;
     Err(denied())
+}
+
+/// Sends the only reply that a stranger receives.
+async fn refuse(socket: &mut TcpStream, first: &[u8]) -> io::Result<()> {
+    let extensible = [MAGIC, Format::Extensible as u32].map(u32::to_le_bytes).concat();
+    // Only the extensible format lets an older node ignore a code that it does not know.
+    let (format, code) = match first.starts_with(&extensible) {
+        true => (Format::Extensible, RefusalCode::Authentication),
+        false => (Format::Fixed, RefusalCode::Other),
+    };
+    let reply = HandshakeReply::Refused(Refusal::new(code, AUTHENTICATION_REFUSAL));
+    frame::write(socket, |out| reply.encode(format, out)).await
 }
 
 /// Returns the error for a stranger that has not proved its identity.
 pub(crate) fn denied() -> io::Error {
-    io::Error::new(io::ErrorKind::PermissionDenied, REFUSAL)
+    io::Error::new(io::ErrorKind::PermissionDenied, Refusal::authentication())
 }
 
 /// Returns the cause and the reason of an incoming connection that has failed, for the log of this node.

@@ -4,11 +4,12 @@ use std::io;
 use std::time::Duration;
 
 use bytes::BytesMut;
+use remex_input::older_servers;
 use remex_tls::{Stream, Verified};
 use thiserror::Error;
 use tokio::net::TcpStream;
 
-use super::authenticate::{self, REFUSAL, check_name};
+use super::authenticate::{self, check_name};
 use super::frame;
 use super::handshake::{Format, Handshake, HandshakeReply, Refusal, RefusalCode};
 use crate::Security;
@@ -109,7 +110,7 @@ async fn open(
             return Ok(opened);
         }
     }
-    Err(ConnectError::Distrusted(Refusal::new(RefusalCode::Other, REFUSAL)))
+    Err(ConnectError::Distrusted(Refusal::authentication()))
 }
 
 /// Exchanges the handshakes. Returns `None` if the other node does not know this handshake format.
@@ -125,6 +126,9 @@ async fn exchange(
     let (answer, answered) = HandshakeReply::decode(payload).map_err(io::Error::other)?;
     match answer {
         HandshakeReply::Refused(_) if answered != format => Ok(None),
+        HandshakeReply::Refused(refusal) if requires_authentication(&refusal) => {
+            Err(ConnectError::Refused(Refusal::authentication()))
+        }
         HandshakeReply::Refused(refusal) => Err(ConnectError::Refused(refusal)),
         HandshakeReply::Accepted(remote) => {
             handshake.check_version(&remote).map_err(ConnectError::Distrusted)?;
@@ -132,6 +136,14 @@ async fn exchange(
                 .map_err(ConnectError::Distrusted)?;
             Ok(Some(Connection { stream, certificate, buffer, remote }))
         }
+    }
+}
+
+fn requires_authentication(refusal: &Refusal) -> bool {
+    match refusal.code {
+        RefusalCode::Authentication => true,
+        RefusalCode::Other => older_servers::is_authentication_refusal(&refusal.reason),
+        _ => false,
     }
 }
 

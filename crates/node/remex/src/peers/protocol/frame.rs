@@ -4,6 +4,8 @@ use std::io;
 use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
+use remex_input::hint::Hint::UsePeerAddress;
+use remex_input::hint::NodeOption::Listen;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 pub(crate) const HEADER_BYTES: usize = 8;
@@ -33,10 +35,9 @@ pub(crate) fn take(buffer: &mut BytesMut, payload_max: usize) -> io::Result<Opti
     let [a, b, c, d, checksum @ ..] = *header;
     let length = u32::from_le_bytes([a, b, c, d]) as usize;
     if length > payload_max {
-        let message = describe_http([a, b, c, d]).map_or_else(
-            || format!("a frame of {length} bytes is longer than the limit of {payload_max} bytes"),
-            ToOwned::to_owned,
-        );
+        let message = describe_http([a, b, c, d]).unwrap_or_else(|| {
+            format!("a frame of {length} bytes is longer than the limit of {payload_max} bytes")
+        });
         return Err(io::Error::new(io::ErrorKind::InvalidData, message));
     }
     if buffer.len() < HEADER_BYTES + length {
@@ -53,19 +54,18 @@ pub(crate) fn take(buffer: &mut BytesMut, payload_max: usize) -> io::Result<Opti
 
 /// Returns an explanation if the other side speaks HTTP or HTTPS, because users confuse the ports for clients and for
 /// peers. The first bytes of HTTP, read as a length, exceed every frame.
-fn describe_http(start: [u8; 4]) -> Option<&'static str> {
+fn describe_http(start: [u8; 4]) -> Option<String> {
     match &start {
-        b"HTTP" => Some(
-            "this address is for clients, because it speaks HTTP; use the address of \
-             --peer-listen, or write http:// in front of it",
-        ),
-        b"GET " | b"PUT " | b"POST" | b"DELE" | b"HEAD" => {
-            Some("the request is HTTP; clients connect to the address of --listen")
+        b"HTTP" => {
+            Some(format!("this address is for clients, because it speaks HTTP; {UsePeerAddress}"))
         }
-        [22, 3, ..] => Some(
+        b"GET " | b"PUT " | b"POST" | b"DELE" | b"HEAD" => {
+            Some(format!("the request is HTTP; clients connect to the address of {Listen}"))
+        }
+        [22, 3, ..] => Some(format!(
             "the connection begins with TLS, so it is from a client or from etcd; clients connect \
-             to the address of --listen",
-        ),
+             to the address of {Listen}"
+        )),
         _ => None,
     }
 }

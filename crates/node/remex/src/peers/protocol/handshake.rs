@@ -15,10 +15,12 @@
 //!
 //! Nodes ignore unknown extensions, so later versions can add fields to the handshake without a new format.
 
-use std::fmt;
+use std::{fmt, io};
 
 use bytes::Bytes;
 use remex_consensus::Mark;
+use remex_input::hint::FrontEnd;
+use remex_input::hint::Hint::ShareAuthentication;
 use remex_model::{
     ClusterId, ClusterVersion, DecodeError, Decoder, Encoder, Index, Member, SupportedVersions,
     Term, VERSION,
@@ -39,6 +41,9 @@ const IS_OBSERVABLE: u32 = 2;
 
 /// The extension whose data is the text of [`program_commit`].
 const PROGRAM_COMMIT: u32 = 3;
+
+/// The extension whose data is the name of a [`FrontEnd`]. It is omitted for `remex serve`.
+const FRONT_END: u32 = 4;
 
 /// The format of a handshake, with its number in the encoding. The reply has the same format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -89,6 +94,8 @@ pub(crate) struct Handshake {
     pub(crate) reads_reports: bool,
     /// Whether the node responds to [`super::request::PeerRequest::Report`]. Other nodes would log the request as an error.
     pub(crate) is_observable: bool,
+    /// The command line of the node, whose options the hints for this node must name.
+    pub(crate) front_end: FrontEnd,
 }
 
 impl fmt::Display for Handshake {
@@ -115,6 +122,7 @@ impl Handshake {
             supports: SupportedVersions::OWN,
             reads_reports: true,
             is_observable: true,
+            front_end: FrontEnd::of_process(),
         }
     }
 
@@ -160,6 +168,7 @@ impl Handshake {
                 self.reads_reports.then_some((READS_REPORTS, "")),
                 self.is_observable.then_some((IS_OBSERVABLE, "")),
                 self.program_commit.as_deref().map(|commit| (PROGRAM_COMMIT, commit)),
+                (self.front_end != FrontEnd::Serve).then_some((FRONT_END, self.front_end.name())),
             ];
             let extensions = all.into_iter().flatten();
             encoder.count(extensions.clone().count());
@@ -200,6 +209,7 @@ impl Handshake {
             supports: SupportedVersions::FIRST,
             reads_reports: false,
             is_observable: false,
+            front_end: FrontEnd::Serve,
         };
         if format == Format::Extensible {
             handshake.supports = SupportedVersions::decode(&mut decoder)?;
@@ -209,6 +219,8 @@ impl Handshake {
                 handshake.is_observable |= kind == IS_OBSERVABLE;
                 if kind == PROGRAM_COMMIT {
                     handshake.program_commit = Some(decoder.text("commit")?);
+                } else if kind == FRONT_END {
+                    handshake.front_end = FrontEnd::from_name(&decoder.text("front end")?);
                 } else {
                     decoder.bytes("extension")?;
                 }
@@ -235,6 +247,8 @@ pub(crate) enum RefusalCode {
     RolledBack(Mark),
     /// Another process is connected as the same member.
     Clone,
+    /// One of the nodes lacks the certificate or the peer secret that the other requires.
+    Authentication,
 }
 
 /// Tells another node why it is refused.
@@ -249,6 +263,18 @@ pub(crate) struct Refusal {
 impl Refusal {
     pub(crate) fn new(code: RefusalCode, reason: impl Into<String>) -> Self {
         Self { code, reason: reason.into() }
+    }
+
+    /// Returns the refusal of a stranger, in the words for the operator of this node.
+    pub(crate) fn authentication() -> Self {
+        let reason = format!("authentication failed; {ShareAuthentication}");
+        Self::new(RefusalCode::Authentication, reason)
+    }
+
+    /// Returns whether an error of a connection is a failed authentication.
+    pub(crate) fn is_authentication(error: &io::Error) -> bool {
+        let refusal = error.get_ref().and_then(|source| source.downcast_ref::<Self>());
+        refusal.is_some_and(|refusal| refusal.code == RefusalCode::Authentication)
     }
 }
 
@@ -265,6 +291,7 @@ impl RefusalCode {
                 encode_mark(mark, encoder);
             }
             Self::Clone => encoder.u8(6),
+            Self::Authentication => encoder.u8(7),
         }
     }
 
@@ -277,6 +304,7 @@ impl RefusalCode {
             4 => Self::Removed,
             5 => Self::RolledBack(decode_mark(decoder)?),
             6 => Self::Clone,
+            7 => Self::Authentication,
             other => return Err(DecodeError::unknown("refusal", other)),
         })
     }
@@ -370,6 +398,7 @@ mod tests {
             supports: SupportedVersions::OWN,
             reads_reports: false,
             is_observable: false,
+            front_end: FrontEnd::Serve,
         }
     }
 
@@ -391,6 +420,7 @@ mod tests {
             refused(RefusalCode::Removed),
             refused(RefusalCode::RolledBack(handshake().position)),
             refused(RefusalCode::Clone),
+            refused(RefusalCode::Authentication),
         ] {
             for format in [Format::Fixed, Format::Extensible] {
                 let mut out = Vec::new();

@@ -87,6 +87,7 @@ mod tests {
             supports: SupportedVersions::OWN,
             reads_reports: true,
             is_observable: true,
+            front_end: remex_input::hint::FrontEnd::Serve,
         };
         let mut out = Vec::new();
         frame::append(&mut out, |out| handshake.encode(Format::Extensible, out));

@@ -330,13 +330,7 @@ impl OutputHandler {
     fn write_error(&self, may_be_applied: bool) -> Error {
         if may_be_applied {
             let detail = "the write was not confirmed before the deadline";
-            let error = Error::new(ErrorCode::Timeout, detail)
-                .hint(
-                    "read the key to see whether the write was applied, or retry soon with the \
-                     same Idempotency-Key",
-                )
-                .effect_unknown()
-                .retry_after(1000);
+            let error = Error::new(ErrorCode::Timeout, detail).effect_unknown().retry_after(1000);
             return explain_timeout(&self.cluster, error);
         }
         self.read_error()

@@ -6,6 +6,7 @@ use axum::extract::{FromRequest, Request};
 use bytes::Bytes;
 use http::header::CACHE_CONTROL;
 use http::{HeaderValue, StatusCode};
+use remex_input::hint::for_http;
 use remex_model::auth::{Identity, Name, Need, RuleChange, Rules, Secret, TokenHash, Users};
 use remex_model::{Caller, Context, Error, ErrorCode};
 use remex_ops::{Call, auth};
@@ -132,7 +133,7 @@ impl<const HAS_DRY_RUN: bool> AuthRequest<HAS_DRY_RUN> {
                 error.line(),
                 error.column()
             );
-            Error::new(code, detail).hint(format!("the body is {example}"))
+            Error::new(code, detail).hint(for_http(format!("the body is {example}")))
         })
     }
 }

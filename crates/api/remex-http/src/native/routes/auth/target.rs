@@ -1,6 +1,7 @@
 //! [`Target`]: what the URL of a request for users, roles or tokens says.
 
 use http::request::Parts;
+use remex_input::hint::for_http;
 use remex_model::{Error, ErrorCode};
 
 use crate::native::path::{self, Pattern};
@@ -30,7 +31,7 @@ impl Target {
             // A lossy conversion could name another user.
             let text = String::from_utf8(bytes.into_owned()).map_err(|_invalid| {
                 Error::new(ErrorCode::BadRequest, format!("the {name} in the path is not UTF-8"))
-                    .hint("percent-encode its text as UTF-8")
+                    .hint(for_http("percent-encode its text as UTF-8"))
             })?;
             placeholders.push(text);
         }

@@ -1,5 +1,6 @@
 //! Bodies of the requests under `/v1/auth`.
 
+use remex_input::hint::for_http;
 use remex_model::auth::{Permission, Verb};
 use remex_model::{Error, ErrorCode, Key, KeyRange, units};
 use serde::Deserialize;
@@ -90,7 +91,9 @@ impl Access {
                 ErrorCode::BadRequest,
                 "the request must name one key, one prefix or one range",
             )
-            .hint("the body needs `key`, or `prefix`, or `start` with an optional `end`")),
+            .hint(for_http(
+                "the body needs `key`, or `prefix`, or `start` with an optional `end`",
+            ))),
         }
     }
 

@@ -34,7 +34,8 @@ fn live_cluster(api: &mut Api) -> Value {
     let fields = json!({ "state": text(), "revision": number, "uptime_ms": number });
     let member = extended(&api.schemas.of::<MemberBody>(), &fields);
     let members = json!({ "type": "array", "items": api.schemas.add("LiveMember", member) });
-    let fields = json!({ "node": text(), "summary": text(), "members": members });
+    let fields =
+        json!({ "node": text(), "summary": text(), "description": text(), "members": members });
     extended(&api.schemas.of::<WithExtras<ClusterBody>>(), &fields)
 }
 

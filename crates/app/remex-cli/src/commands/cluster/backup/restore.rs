@@ -163,6 +163,7 @@ impl Restore {
         }
         let temporary = temporary_directory()?;
         let path = found.fetch(file, &temporary, globals).await?;
+        let fetched = path.clone();
         let (data_dir, name, at) = (self.data_dir.clone(), self.name.clone(), self.at);
         let work =
             move || match at {
@@ -175,8 +176,13 @@ impl Restore {
                 Ok(Ok(restored)) => restored,
                 Ok(Err(coverage)) => return Ok(Some(coverage)),
                 Err(OpenError::Recovery(message)) => {
-                    // The rest names a command for the local file, which may be a temporary copy.
-                    let message = message.split(". Check it with").next().unwrap_or_default();
+                    // For a damaged file, the message advises to verify the local file, which may be a temporary copy.
+                    let verify = move || offline::verify(&fetched);
+                    let verified = in_thread(format!("checking {}", file.name), globals, verify);
+                    let message = match verified.await {
+                        Err(damage) => format!("cannot restore {location}: {damage}"),
+                        Ok(_) => message,
+                    };
                     return Err(Failure::new(Exit::CheckFailed, message));
                 }
                 Err(error) => return Err(error.into()),

@@ -213,7 +213,8 @@ fn describe(error: Error, repeat: &str, user: &str, globals: &Globals) -> Failur
                 (exit, "check that -e names a node of Remex, and upgrade the cluster".to_owned())
             }
             (_, Exit::Denied) => {
-                (Exit::Denied, "use --token-file with the token of a root user of Remex".to_owned())
+                let hint = "use --token-file with the token of a root user of Remex";
+                return Failure::new(Exit::Denied, error).token_hint(hint);
             }
             (_, Exit::Unavailable) => (
                 Exit::Unavailable,

@@ -14,6 +14,8 @@
 //! The command line of [`etcd`] has no equivalent in `remex serve`, and its own module.
 
 mod etcd;
+#[cfg(test)]
+mod hint_checks;
 mod machine;
 mod native;
 mod run;
@@ -23,6 +25,7 @@ use std::ffi::OsString;
 
 use clap::{Args, ColorChoice};
 use remex_dialects::{CommandLine, IMITATED_STORES, ImitatedStore, UsageError};
+use remex_input::hint::FrontEnd;
 
 use self::machine::ThisMachine;
 use self::serve_options::ServeOptions;
@@ -96,7 +99,8 @@ impl As {
 
 fn run(system: &ImitatedStore, words: Vec<String>, globals: &Globals) -> Result<(), Failure> {
     let ImitatedStore { protocol, command_line } = system;
-    let CommandLine { has_option, option_names, .. } = *command_line;
+    let CommandLine { has_option, .. } = *command_line;
+    FrontEnd::from_name(protocol.name).use_in_process();
     if asks_for_help(&words) {
         let help = (command_line.help)() + &serve_options::help(has_option);
         return output::write(fitted(&help).as_bytes());
@@ -122,7 +126,7 @@ fn run(system: &ImitatedStore, words: Vec<String>, globals: &Globals) -> Result<
     if options.globals.color != ColorChoice::Auto {
         globals.color = options.globals.color;
     }
-    run::run(plan, &options, option_names, &globals)
+    run::run(plan, &options, &globals)
 }
 
 /// Returns whether the user asks for help. No other store has an option of this name with another meaning.

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use remex::{Node, offline};
 use remex_client::{Call, Client, Method};
-use remex_dialects::{JoinRequest, OptionNames, Plan, RunMode};
+use remex_dialects::{JoinRequest, Plan, RunMode};
 use remex_input::lookup;
 use remex_input::path::expand_home;
 use tokio::runtime::Builder;
@@ -34,12 +34,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 const CHECKS: u32 = 10;
 
 /// Runs the node that a command line of another store describes. Returns when the node stops.
-pub(super) fn run(
-    plan: Plan,
-    options: &ServeOptions,
-    option_names: OptionNames,
-    globals: &Globals,
-) -> Result<(), Failure> {
+pub(super) fn run(plan: Plan, options: &ServeOptions, globals: &Globals) -> Result<(), Failure> {
     for folder in &plan.folders {
         lookup::find(folder)?;
         fs::create_dir_all(folder).map_err(|error| {
@@ -50,7 +45,6 @@ pub(super) fn run(
     let mut run = server::RunOptions {
         config: options.config.clone(),
         input: if options.exit_with_parent { Input::EndStops } else { Input::Ignored },
-        option_names,
         notes: native::notes(&plan, globals.quiet),
         ..server::RunOptions::default()
     };
@@ -69,8 +63,7 @@ pub(super) fn run(
         RunMode::ServeAndJoin(request) => run.background = Some(Box::pin(join(request, data_dir))),
         RunMode::CreateCluster { done } => {
             run.notes.iter().for_each(|line| output::note(line));
-            create_cluster(flags, run.config.as_deref())
-                .map_err(|failure| failure.translated(option_names))?;
+            create_cluster(flags, run.config.as_deref())?;
             return output::line(done);
         }
     }

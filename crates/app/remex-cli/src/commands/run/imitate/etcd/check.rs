@@ -4,8 +4,8 @@
 use serde::Serialize;
 
 use super::given::Given;
+use super::plan;
 use super::table::Support;
-use super::{OPTION_NAMES, plan};
 use crate::commands::run::imitate::serve_options::ServeOptions;
 use crate::commands::transfer::counted;
 use crate::options::Globals;
@@ -103,7 +103,7 @@ impl Report {
         let findings = check::run(&layers, Some(etcd), adoption.as_ref().map(|it| (it, kind)));
         self.prepared = findings.is_prepared;
         self.data = findings.data;
-        let problems = findings.problems.into_iter().map(|it| it.translated(OPTION_NAMES));
+        let problems = findings.problems.iter();
         self.problems.extend(problems.map(|it| shown::redacted(&layers, &it.message)));
         Ok(())
     }

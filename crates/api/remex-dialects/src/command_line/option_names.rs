@@ -1,8 +1,7 @@
-//! Replaces the options of `remex serve` in messages, if the user has started the node with the
-//! command line of another store.
+//! [`OptionNames`], which remains only for programs that were written for earlier releases.
 
-/// Options of `remex serve`, each with the option of another store that replaces it in messages.
-/// Where that store needs other steps, an entry replaces a whole phrase. The first match counts.
+/// Texts, each with its replacement. The first match counts. Remex itself does not use this type, because its messages
+/// already name the options of the command line that has started the node.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct OptionNames(&'static [(&'static str, &'static str)]);
 

@@ -41,7 +41,7 @@ planted_bugs! {
     /// Planted bug: the recovery removes one valid entry from the end of the log.
     TailCutTooFar,
     /// Planted bug: a restarted process keeps the random number that identifies its proposals.
-    SessionReused,
+    RunIdReused,
     /// Planted bug: a restarted node counts learners as voters.
     LearnerCounts,
     /// Planted bug: a node does not write the commit index to its log. After a restart, the node

@@ -51,7 +51,7 @@ const REVEALING_SEEDS: &[(&str, u64)] = &[
 const FREQUENT_BUGS: &[PlantedBug] = &[
     PlantedBug::VoteNotSynced,
     PlantedBug::TailCutTooFar,
-    PlantedBug::SessionReused,
+    PlantedBug::RunIdReused,
     PlantedBug::PieceMisplaced,
     PlantedBug::ChangesLeftOut,
     PlantedBug::Replica(Bug::FollowerAcksUnsynced),

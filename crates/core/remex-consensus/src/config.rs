@@ -12,7 +12,7 @@ pub struct Config {
     pub id: NodeId,
     /// Random number of this run of the process. It makes proposal ids unique and seeds the
     /// election timeouts.
-    pub session: u64,
+    pub run_id: u64,
     /// A follower that receives no message from a leader for this many ticks starts an election.
     /// The actual timeout is random, between this value and one and a half times this value.
     pub election_ticks: usize,
@@ -51,10 +51,10 @@ pub enum CoreBug {
 
 impl Config {
     /// The default settings of a node: an election after 20 ticks, a heartbeat every 2 ticks.
-    pub fn new(id: NodeId, session: u64) -> Self {
+    pub fn new(id: NodeId, run_id: u64) -> Self {
         Self {
             id,
-            session,
+            run_id,
             election_ticks: 20,
             heartbeat_ticks: 2,
             retry_ticks: 6,

@@ -101,7 +101,7 @@ pub enum Message {
     /// Writes that a follower sends to the leader of one term for its clients.
     Forward {
         /// Random number of the current run of the follower's process.
-        session: u64,
+        run_id: u64,
         /// Number of this message. A retry has the same number, so that the leader appends the
         /// proposals only once.
         batch: u64,
@@ -113,21 +113,21 @@ pub enum Message {
     /// The leader refused the writes of a [`Message::Forward`] and will never append them.
     ForwardRefused {
         /// Random number of the follower's process, from [`Message::Forward`].
-        session: u64,
+        run_id: u64,
         /// Number of the refused message, from [`Message::Forward`].
         batch: u64,
     },
     /// A follower asks the leader for the entry that it must apply before it responds to reads.
     ReadRequest {
         /// Random number of the current run of the follower's process.
-        session: u64,
+        run_id: u64,
         /// Number of the request. The leader returns it in the response.
         context: u64,
     },
     /// The leader's response to a read request.
     ReadResponse {
         /// Random number of the follower's process, from [`Message::ReadRequest`].
-        session: u64,
+        run_id: u64,
         /// Number of the read request, from [`Message::ReadRequest`].
         context: u64,
         /// Last entry that the follower must apply first. All writes acknowledged before the

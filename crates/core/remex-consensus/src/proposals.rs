@@ -52,7 +52,7 @@ struct Forwarded {
 /// The unresolved proposals of this run.
 #[derive(Debug, Default)]
 pub(crate) struct Proposals {
-    session: u64,
+    run_id: u64,
     pending: BTreeMap<u64, Pending>,
     /// Proposals that must be sent to a leader.
     waiting: BTreeSet<u64>,
@@ -68,8 +68,8 @@ pub(crate) struct Proposals {
 }
 
 impl Proposals {
-    pub(crate) fn new(session: u64) -> Self {
-        Self { session, ..Self::default() }
+    pub(crate) fn new(run_id: u64) -> Self {
+        Self { run_id, ..Self::default() }
     }
 
     pub(crate) fn add(&mut self, sequence: u64, command: Bytes, expires: u64) {
@@ -102,7 +102,7 @@ impl Proposals {
         let sequences = commands.iter().map(|proposed| proposed.id.sequence).collect();
         let bytes = commands.iter().map(|proposed| proposed.command.len() as u64).sum();
         self.forwarded.insert(batch, Forwarded { term, sent: now, bytes, sequences });
-        Message::Forward { session: self.session, batch, term, commands }
+        Message::Forward { run_id: self.run_id, batch, term, commands }
     }
 
     fn take(&mut self, sent: Sent, bytes_max: usize) -> Vec<EncodedProposal> {
@@ -120,7 +120,7 @@ impl Proposals {
                 "a proposal never returns to the leader of an earlier term"
             );
             pending.sent = Some(sent);
-            let id = ProposalId { session: self.session, sequence };
+            let id = ProposalId::new(self.run_id, sequence);
             taken.push(EncodedProposal { id, command: pending.command.clone() });
         }
         taken
@@ -165,7 +165,7 @@ impl Proposals {
 
     /// Removes a proposal because its entry is applied next.
     pub(crate) fn resolve(&mut self, id: ProposalId) {
-        if id.session == self.session {
+        if id.run_id() == self.run_id {
             self.pending.remove(&id.sequence);
             // It only waits if a faulty leader has refused it, or has committed it in a later term.
             self.waiting.remove(&id.sequence);
@@ -183,7 +183,7 @@ impl Proposals {
     /// Returns the messages with proposals to which the leader of `term` has not responded for
     /// `retry_ticks`, or for longer if they are large. A repeated message has the same number.
     pub(crate) fn retries(&mut self, term: Term, now: u64, retry_ticks: u64) -> Vec<Message> {
-        let (session, pending) = (self.session, &self.pending);
+        let (run_id, pending) = (self.run_id, &self.pending);
         let mut again = Vec::new();
         self.forwarded.retain(|&batch, forwarded| {
             let periods = 1 + forwarded.bytes / BYTES_PER_RETRY_PERIOD;
@@ -196,7 +196,7 @@ impl Proposals {
                 .iter()
                 .filter_map(|&sequence| {
                     let pending = pending.get(&sequence).filter(|found| found.sent == sent)?;
-                    let id = ProposalId { session, sequence };
+                    let id = ProposalId::new(run_id, sequence);
                     Some(EncodedProposal { id, command: pending.command.clone() })
                 })
                 .collect();
@@ -205,7 +205,7 @@ impl Proposals {
             }
             if forwarded.term == term {
                 forwarded.sent = now;
-                again.push(Message::Forward { session, batch, term, commands });
+                again.push(Message::Forward { run_id, batch, term, commands });
             }
             true
         });

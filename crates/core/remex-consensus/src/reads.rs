@@ -16,7 +16,7 @@ use remex_model::{Index, NodeId};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct FollowerRead {
     pub(crate) peer: NodeId,
-    pub(crate) session: u64,
+    pub(crate) run_id: u64,
     pub(crate) context: u64,
 }
 

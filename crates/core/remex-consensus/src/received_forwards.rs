@@ -25,7 +25,7 @@ pub(crate) enum ForwardOutcome {
 
 /// The latest batches of writes from one run of a follower's process, and their outcomes.
 #[derive(Debug, Default)]
-struct Session {
+struct Run {
     /// Batches up to this number are no longer in `forwards`.
     removed_up_to: u64,
     forwards: BTreeMap<u64, ForwardOutcome>,
@@ -35,7 +35,7 @@ struct Session {
 #[derive(Debug, Default)]
 pub(crate) struct ReceivedForwards {
     term: Term,
-    sessions: BTreeMap<u64, Session>,
+    runs: BTreeMap<u64, Run>,
 }
 
 impl ReceivedForwards {
@@ -44,28 +44,28 @@ impl ReceivedForwards {
     pub(crate) fn outcome(
         &mut self,
         term: Term,
-        session: u64,
+        run_id: u64,
         batch: u64,
     ) -> Option<ForwardOutcome> {
         if self.term != term {
-            *self = Self { term, sessions: BTreeMap::new() };
+            *self = Self { term, runs: BTreeMap::new() };
         }
-        let session = self.sessions.get(&session)?;
-        match batch <= session.removed_up_to {
+        let run = self.runs.get(&run_id)?;
+        match batch <= run.removed_up_to {
             true => Some(ForwardOutcome::Appended),
-            false => session.forwards.get(&batch).copied(),
+            false => run.forwards.get(&batch).copied(),
         }
     }
 
     /// Stores how the leader has handled a new batch of writes from a follower.
-    pub(crate) fn store(&mut self, session: u64, batch: u64, outcome: ForwardOutcome) {
-        let session = self.sessions.entry(session).or_default();
-        let before = session.forwards.insert(batch, outcome);
+    pub(crate) fn store(&mut self, run_id: u64, batch: u64, outcome: ForwardOutcome) {
+        let run = self.runs.entry(run_id).or_default();
+        let before = run.forwards.insert(batch, outcome);
         assert!(before.is_none(), "the leader handles a batch only once");
-        if session.forwards.len() > FORWARDS_MAX
-            && let Some((oldest, _)) = session.forwards.pop_first()
+        if run.forwards.len() > FORWARDS_MAX
+            && let Some((oldest, _)) = run.forwards.pop_first()
         {
-            session.removed_up_to = oldest;
+            run.removed_up_to = oldest;
         }
     }
 }
@@ -74,10 +74,10 @@ impl ReceivedForwards {
 mod tests {
     use super::*;
 
-    fn is_new(received: &mut ReceivedForwards, term: u64, session: u64, batch: u64) -> bool {
-        let is_new = received.outcome(Term(term), session, batch).is_none();
+    fn is_new(received: &mut ReceivedForwards, term: u64, run_id: u64, batch: u64) -> bool {
+        let is_new = received.outcome(Term(term), run_id, batch).is_none();
         if is_new {
-            received.store(session, batch, ForwardOutcome::Appended);
+            received.store(run_id, batch, ForwardOutcome::Appended);
         }
         is_new
     }
@@ -90,11 +90,11 @@ mod tests {
     }
 
     #[test]
-    fn forward_numbers_are_separate_for_each_session_and_term() {
+    fn forward_numbers_are_separate_for_each_run_and_term() {
         let mut received = ReceivedForwards::default();
         let forwards = [(1, 1, 1), (1, 2, 1), (1, 1, 1), (2, 1, 1)];
         let taken =
-            forwards.map(|(term, session, batch)| is_new(&mut received, term, session, batch));
+            forwards.map(|(term, run_id, batch)| is_new(&mut received, term, run_id, batch));
         assert_eq!(taken, [true, true, false, true]);
     }
 
@@ -104,7 +104,7 @@ mod tests {
         for batch in (2..100_000).step_by(2) {
             assert!(is_new(&mut received, 1, 1, batch));
         }
-        assert_eq!(received.sessions[&1].forwards.len(), FORWARDS_MAX);
+        assert_eq!(received.runs[&1].forwards.len(), FORWARDS_MAX);
         assert!(!is_new(&mut received, 1, 1, 1), "forward 1 is older than the kept forwards");
     }
 

@@ -9,10 +9,10 @@
 //!                   u32 number of entries, each: u8 kind, u64 term, u64 index, bytes data;
 //!                   a snapshot (type 11) has only index and log term, its data is sent
 //!                   over another connection
-//! 2 forward         u64 session, batch, term, u32 number of commands, each as in a batch
-//! 3 forward refused u64 session, batch
-//! 4 read request    u64 session, context
-//! 5 read response   u64 session, context, index
+//! 2 forward         u64 run id, batch, term, u32 number of commands, each as in a batch
+//! 3 forward refused u64 run id, batch
+//! 4 read request    u64 run id, context
+//! 5 read response   u64 run id, context, index
 //! ```
 //!
 //! The transport adds frames and checksums. Its handshake selects the version.
@@ -55,21 +55,21 @@ impl Message {
         let mut encoder = Encoder::new(out);
         match self {
             Self::Raft(message) => encode_raft(&message.0, &mut encoder),
-            Self::Forward { session, batch, term, commands } => {
-                encode_numbers(FORWARD, &[*session, *batch, term.get()], &mut encoder);
+            Self::Forward { run_id, batch, term, commands } => {
+                encode_numbers(FORWARD, &[*run_id, *batch, term.get()], &mut encoder);
                 encoder.count(commands.len());
                 for command in commands {
                     command.encode(&mut encoder);
                 }
             }
-            Self::ForwardRefused { session, batch } => {
-                encode_numbers(FORWARD_REFUSED, &[*session, *batch], &mut encoder);
+            Self::ForwardRefused { run_id, batch } => {
+                encode_numbers(FORWARD_REFUSED, &[*run_id, *batch], &mut encoder);
             }
-            Self::ReadRequest { session, context } => {
-                encode_numbers(READ_REQUEST, &[*session, *context], &mut encoder);
+            Self::ReadRequest { run_id, context } => {
+                encode_numbers(READ_REQUEST, &[*run_id, *context], &mut encoder);
             }
-            Self::ReadResponse { session, context, index } => {
-                encode_numbers(READ_RESPONSE, &[*session, *context, index.get()], &mut encoder);
+            Self::ReadResponse { run_id, context, index } => {
+                encode_numbers(READ_RESPONSE, &[*run_id, *context, index.get()], &mut encoder);
             }
         }
     }
@@ -83,21 +83,21 @@ impl Message {
         let message = match decoder.u8("message")? {
             RAFT => Self::Raft(RaftMessage(decode_raft(&mut decoder)?)),
             FORWARD => Self::Forward {
-                session: decoder.u64("session")?,
+                run_id: decoder.u64("run id")?,
                 batch: decoder.u64("batch")?,
                 term: Term(decoder.u64("term")?),
                 commands: decoder.list(20, "number of commands", EncodedProposal::decode)?,
             },
             FORWARD_REFUSED => Self::ForwardRefused {
-                session: decoder.u64("session")?,
+                run_id: decoder.u64("run id")?,
                 batch: decoder.u64("batch")?,
             },
             READ_REQUEST => Self::ReadRequest {
-                session: decoder.u64("session")?,
+                run_id: decoder.u64("run id")?,
                 context: decoder.u64("context")?,
             },
             READ_RESPONSE => Self::ReadResponse {
-                session: decoder.u64("session")?,
+                run_id: decoder.u64("run id")?,
                 context: decoder.u64("context")?,
                 index: Index(decoder.u64("index")?),
             },
@@ -220,15 +220,15 @@ mod tests {
         (snapshot.from, snapshot.to, snapshot.term) = (1, 2, 7);
         let metadata = snapshot.mut_snapshot().mut_metadata();
         (metadata.index, metadata.term) = (40, 6);
-        let id = ProposalId { session: 3, sequence: 9 };
+        let id = ProposalId::new(3, 9);
         let commands = vec![EncodedProposal { id, command: Bytes::from_static(b"command") }];
         vec![
             Message::Raft(RaftMessage(append)),
             Message::Raft(RaftMessage(snapshot)),
-            Message::Forward { session: 3, batch: 4, term: Term(7), commands },
-            Message::ForwardRefused { session: 3, batch: 4 },
-            Message::ReadRequest { session: 3, context: 8 },
-            Message::ReadResponse { session: 3, context: 8, index: Index(41) },
+            Message::Forward { run_id: 3, batch: 4, term: Term(7), commands },
+            Message::ForwardRefused { run_id: 3, batch: 4 },
+            Message::ReadRequest { run_id: 3, context: 8 },
+            Message::ReadResponse { run_id: 3, context: 8, index: Index(41) },
         ]
     }
 

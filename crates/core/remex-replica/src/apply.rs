@@ -134,7 +134,7 @@ impl<S: Storage, R> Replica<S, R> {
 
     /// Returns whether this run of this replica has proposed the entry.
     fn is_own_proposal(&self, id: ProposalId, host: &impl Host<S, R>) -> bool {
-        id.session == self.settings.session || host.has_bug(Bug::SessionIgnored)
+        id.run_id() == self.settings.run_id || host.has_bug(Bug::RunIdIgnored)
     }
 }
 

@@ -23,7 +23,7 @@ bugs! {
     LeaderCountsUnsynced,
     /// Deliberate bug for simulator tests: a client gets the outcome of a write from before the
     /// restart.
-    SessionIgnored,
+    RunIdIgnored,
     /// Deliberate bug for simulator tests: the log is trimmed up to the last applied entry,
     /// although the engine does not contain it yet.
     TrimmedTooFar,

@@ -39,7 +39,7 @@ pub struct Settings {
     pub node: NodeId,
     /// Random number of this run of the process. It makes proposal ids unique and seeds the
     /// election timeouts.
-    pub session: u64,
+    pub run_id: u64,
     /// Duration of one tick of the consensus core.
     pub tick: Duration,
     /// Limit for the changes in memory, in bytes. Above this limit, the replica waits for a flush.

@@ -25,9 +25,9 @@ pub struct Options {
     /// Maximum size of all stored idempotency keys and their outcomes, in bytes. **Must be the same on
     /// all nodes.**
     pub request_bytes_max: usize,
-    /// The session of this node. A node responds only to its own proposals, so it does not execute the
-    /// reads in transactions of other sessions. `None` executes all reads.
-    pub session: Option<u64>,
+    /// The run id of this node. A node responds only to its own proposals, so it does not execute the
+    /// reads in transactions of other runs. `None` executes all reads.
+    pub run_id: Option<u64>,
     /// The average number of keys in a bucket of the index of counts, for tests with few keys. With `None`, it follows from
     /// the length of the keys.
     pub bucket_keys: Option<NonZeroU64>,
@@ -43,7 +43,7 @@ impl Default for Options {
             space: SpaceOptions::default(),
             request_keys_max: 65_536,
             request_bytes_max: 32 << 20,
-            session: None,
+            run_id: None,
             bucket_keys: None,
         }
     }

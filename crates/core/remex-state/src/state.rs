@@ -29,8 +29,8 @@ use crate::tables::short_history::{HistoryLimit, ShortHistory};
 pub struct State<E> {
     pub(crate) layers: Layers<E>,
     pub(crate) tables: Tables,
-    /// See [`Options::session`].
-    pub(crate) session: Option<u64>,
+    /// See [`Options::run_id`].
+    pub(crate) run_id: Option<u64>,
     pub(crate) durable: Index,
     /// Whether the next flush removes the history from the engine: see [`State::drop_history`].
     pub(crate) drops_history: bool,
@@ -55,9 +55,9 @@ impl<E: Engine> State<E> {
         options: Options,
         founded: Option<Membership>,
     ) -> Result<Self, Fatal> {
-        let Options { buffer_bytes_max, recent_bytes_max, session, .. } = options;
+        let Options { buffer_bytes_max, recent_bytes_max, run_id, .. } = options;
         let tables = Tables::read(&*engine, Meta::open(&*engine, founded)?, &options)?;
-        let layers = Layers::new(engine, buffer_bytes_max, recent_bytes_max, session.unwrap_or(0));
+        let layers = Layers::new(engine, buffer_bytes_max, recent_bytes_max, run_id.unwrap_or(0));
         let durable = tables.meta.applied;
         // The mark of auto-compaction is not stored, but the history ends there.
         let oldest = tables.meta.history.oldest();
@@ -68,7 +68,7 @@ impl<E: Engine> State<E> {
         Ok(Self {
             layers,
             tables,
-            session,
+            run_id,
             durable,
             drops_history: false,
             poisoned: false,

@@ -38,12 +38,12 @@ impl Node {
         if self.rng.chance(env.settings.disk.power_cut_in_recovery) {
             self.storage.log.cut_power_at(self.rng.between(1, CHANGES_MAX));
         }
-        let session = match env.bug {
-            Some(PlantedBug::SessionReused) => self.machine as u64 + 1,
+        let run_id = match env.bug {
+            Some(PlantedBug::RunIdReused) => self.machine as u64 + 1,
             Some(_) | None => self.rng.number(),
         };
-        let (recovery, mut start) = self.recover(id, session, env)?;
-        let mut config = Config { id, session, ..env.settings.core.clone() };
+        let (recovery, mut start) = self.recover(id, run_id, env)?;
+        let mut config = Config { id, run_id, ..env.settings.core.clone() };
         apply_start_bugs(env.bug, &mut config, &mut start);
         let core = Core::new(config, start)
             .map_err(|error| ("start", format!("node {}: {error}", self.machine)))?;
@@ -52,7 +52,7 @@ impl Node {
         env.checks.started(id, core.applied());
         env.checks.check_state(id, &recovery.state)?;
         env.print(|| format!("n{machine} STARTS as {id}: {core:?}"));
-        self.run_process(id, session, core, recovery, env);
+        self.run_process(id, run_id, core, recovery, env);
         Ok(())
     }
 
@@ -60,7 +60,7 @@ impl Node {
     fn recover(
         &mut self,
         id: NodeId,
-        session: u64,
+        run_id: u64,
         env: &mut Environment,
     ) -> Result<(Recovery<SimulatedStorage>, InitialState), NodeError> {
         let storage = self.storage.clone();
@@ -73,7 +73,7 @@ impl Node {
             files.wrong_members = has_wrong_members.then(|| env.initial_membership.clone());
         }
         let engine_bytes = storage.files().engine.disk_bytes();
-        let opened = Recovery::open(&storage, self.recovery_options(id, session, env));
+        let opened = Recovery::open(&storage, self.recovery_options(id, run_id, env));
         if matches!(&opened, Err(RecoveryError::Snapshot(error)) if error.is_full()) {
             env.coverage.installs_without_space += 1;
             let is_kept = storage.files().engine.disk_bytes() == engine_bytes;
@@ -157,7 +157,7 @@ impl Node {
     fn run_process(
         &mut self,
         id: NodeId,
-        session: u64,
+        run_id: u64,
         core: Core,
         recovery: Recovery<SimulatedStorage>,
         env: &mut Environment,
@@ -188,7 +188,7 @@ impl Node {
         let disk = &env.settings.disk;
         let settings = Settings {
             node: id,
-            session,
+            run_id,
             tick: TICK,
             buffer_bytes_max: disk.buffer_bytes.saturating_mul(3),
             segment_bytes: disk.segment_bytes,
@@ -214,7 +214,7 @@ impl Node {
         self.running = Some(Box::new(running));
     }
 
-    fn recovery_options(&mut self, id: NodeId, session: u64, env: &Environment) -> RecoveryOptions {
+    fn recovery_options(&mut self, id: NodeId, run_id: u64, env: &Environment) -> RecoveryOptions {
         let is_founder = id.get() <= env.settings.initial_nodes as u64;
         RecoveryOptions {
             cluster: CLUSTER,
@@ -223,9 +223,9 @@ impl Node {
             state: remex_state::Options {
                 buffer_bytes_max: env.settings.disk.buffer_bytes,
                 retention: env.settings.retention,
-                session: Some(session),
+                run_id: Some(run_id),
                 // A simulated store has few keys.
-                bucket_keys: std::num::NonZeroU64::new(1 + session % 2),
+                bucket_keys: std::num::NonZeroU64::new(1 + run_id % 2),
                 ..remex_state::Options::default()
             },
             log: self.log_options(id, env),

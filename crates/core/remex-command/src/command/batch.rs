@@ -9,7 +9,7 @@
 //! u8  version = 1 or 2
 //! u64 wall clock of the leader, in milliseconds since 1970
 //! u64 monotonic clock of the leader in milliseconds, only in version 2
-//! u32 number of commands, each: u64 session, u64 sequence, u32 length, encoded command
+//! u32 number of commands, each: u64 run id, u64 sequence, u32 length, encoded command
 //! ```
 //!
 //! An entry with an empty payload has no commands. Raft appends one at the start of each term.
@@ -32,10 +32,24 @@ pub struct BatchTime {
 /// command with this id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ProposalId {
-    /// Random number that identifies the process. Each start of a process draws a new one.
+    /// Random number that identifies the process. Each start of a process draws a new one. It is unrelated to the
+    /// sessions of clients.
     pub session: u64,
     /// Number of the proposal since the process started.
     pub sequence: u64,
+}
+
+// The released field keeps its name. Inner code calls it the run id, because a session belongs to a client.
+impl ProposalId {
+    #[doc(hidden)]
+    pub const fn new(run_id: u64, sequence: u64) -> Self {
+        Self { session: run_id, sequence }
+    }
+
+    #[doc(hidden)]
+    pub const fn run_id(self) -> u64 {
+        self.session
+    }
 }
 
 /// A command that a node proposes for the log.
@@ -55,7 +69,7 @@ impl EncodedProposal {
 
     /// Appends the encoded proposal.
     pub fn encode(&self, encoder: &mut Encoder<'_>) {
-        encoder.u64(self.id.session);
+        encoder.u64(self.id.run_id());
         encoder.u64(self.id.sequence);
         encoder.bytes(&self.command);
     }
@@ -65,10 +79,10 @@ impl EncodedProposal {
     /// # Errors
     /// Returns an error if the input is incomplete.
     pub fn decode(decoder: &mut Decoder) -> Result<Self, DecodeError> {
-        let session = decoder.u64("proposal session")?;
+        let run_id = decoder.u64("proposal session")?;
         let sequence = decoder.u64("proposal sequence")?;
         let command = decoder.bytes("command")?;
-        Ok(Self { id: ProposalId { session, sequence }, command })
+        Ok(Self { id: ProposalId::new(run_id, sequence), command })
     }
 }
 
@@ -109,8 +123,8 @@ impl Batch {
         let mut decoder = Decoder::new(input);
         Self::decode_time(&mut decoder)?;
         for _ in 0..decoder.u32("number of commands")? {
-            let session = decoder.u64("proposal session")?;
-            visit(ProposalId { session, sequence: decoder.u64("proposal sequence")? });
+            let run_id = decoder.u64("proposal session")?;
+            visit(ProposalId::new(run_id, decoder.u64("proposal sequence")?));
             decoder.skip_bytes("command")?;
         }
         Ok(())
@@ -178,7 +192,7 @@ mod tests {
     #[test]
     fn batch_decodes_to_its_commands_and_truncated_batch_is_rejected() {
         let proposal = |sequence, text: &'static str| EncodedProposal {
-            id: ProposalId { session: 9, sequence },
+            id: ProposalId::new(9, sequence),
             command: Bytes::from_static(text.as_bytes()),
         };
         let commands = vec![proposal(1, "one"), proposal(2, "")];

@@ -7,7 +7,7 @@
 //!                   u8 promote
 //! membership        u8 version, only in version 2: u32 cluster version, u32 members,
 //!                   each: member, u8 role; u32 removed members, each: u64 id, bytes name
-//! membership change u8 version, u64 session, u64 sequence, u32 changes, each:
+//! membership change u8 version, u64 run id, u64 sequence, u32 changes, each:
 //!                   u8 0 add, member | u8 1 promote, u64 id | u8 2 demote, u64 id
 //!                   | u8 3 remove, u64 id | u8 4 update, member
 //!                   | only in version 2: u8 5 raise version, u64 cluster version
@@ -113,7 +113,7 @@ impl MembershipChange {
             true => WITH_CLUSTER_VERSION,
             false => WITHOUT_CLUSTER_VERSION,
         });
-        encoder.u64(self.id.session);
+        encoder.u64(self.id.run_id());
         encoder.u64(self.id.sequence);
         encoder.count(self.changes.len());
         for change in &self.changes {
@@ -145,8 +145,8 @@ impl MembershipChange {
     pub fn decode(input: Bytes) -> Result<Self, DecodeError> {
         let mut decoder = Decoder::new(input);
         decode_version(&mut decoder)?;
-        let session = decoder.u64("session")?;
-        let id = ProposalId { session, sequence: decoder.u64("sequence")? };
+        let run_id = decoder.u64("session")?;
+        let id = ProposalId::new(run_id, decoder.u64("sequence")?);
         let changes = decoder.list(9, "number of changes", |decoder| {
             let kind = decoder.u8("kind of change")?;
             let mut id = || decoder.u64("member id").map(NodeId);

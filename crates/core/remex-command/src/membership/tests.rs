@@ -160,7 +160,7 @@ fn decode_rejects_unsupported_cluster_version() {
     membership.encode(&mut Encoder::new(&mut out));
     let refused = DecodeError::Unknown { field: "cluster version", value: newer.0.into() };
     assert_eq!(Membership::decode(&mut Decoder::new(out.into())), Err(refused));
-    let id = ProposalId { session: 5, sequence: 6 };
+    let id = ProposalId::new(5, 6);
     let change = MembershipChange { id, changes: vec![MemberChange::RaiseVersion(newer)] };
     assert_eq!(MembershipChange::decode(change.encode().into()), Err(refused));
 }
@@ -189,7 +189,7 @@ fn decode_returns_encoded_values_and_rejects_truncated_input() {
             assert!(Membership::decode(&mut Decoder::new(bytes.slice(..end))).is_err());
         }
     }
-    let id = ProposalId { session: 5, sequence: 6 };
+    let id = ProposalId::new(5, 6);
     for changes in [changes, vec![MemberChange::RaiseVersion(newest)]] {
         let change = MembershipChange { id, changes };
         let bytes = Bytes::from(change.encode());

@@ -49,7 +49,7 @@ use crate::{ChangeRefusal, CoreBug, Effect, EntryKind, Progress};
 const PROMOTE_LAG_ENTRIES: u64 = 16;
 
 /// The id of changes that the leader proposes itself, without a client.
-const NO_CLIENT: ProposalId = ProposalId { session: 0, sequence: 0 };
+const NO_CLIENT: ProposalId = ProposalId::new(0, 0);
 
 /// Committed entries that wait for a write. The first one leaves a joint membership. It is applied
 /// after the commit index is synced.
@@ -88,7 +88,7 @@ impl Core {
         {
             return Err(ChangeRefusal::Outdated(id));
         }
-        let id = ProposalId { session: self.config.session, sequence };
+        let id = ProposalId::new(self.config.run_id, sequence);
         self.propose_change(id, changes, force)
     }
 

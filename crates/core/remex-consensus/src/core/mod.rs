@@ -118,7 +118,7 @@ impl Core {
         let logger = Logger::root(Discard, o!());
         let raft = RawNode::new(&library_config(&config, start.applied), tail, &logger)
             .map_err(|error| StartError::Settings(error.to_string()))?;
-        let timeout = ElectionTimeout::new(config.session, config.election_ticks);
+        let timeout = ElectionTimeout::new(config.run_id, config.election_ticks);
         let leadership = Leadership { role: Role::Follower, term: hard_state.term, leader: None };
         Ok(Self {
             timeout,
@@ -129,7 +129,7 @@ impl Core {
             leadership,
             applied: start.applied,
             known_to_leader: Index(0),
-            proposals: Proposals::new(config.session),
+            proposals: Proposals::new(config.run_id),
             received_forwards: ReceivedForwards::default(),
             reads: Reads::default(),
             held: VecDeque::new(),

@@ -64,31 +64,31 @@ impl Core {
             self.send(leader, forward, effects);
         }
         if let Some(context) = self.reads.retry(self.now, retry_ticks) {
-            let session = self.config.session;
-            self.send(leader, Message::ReadRequest { session, context }, effects);
+            let run_id = self.config.run_id;
+            self.send(leader, Message::ReadRequest { run_id, context }, effects);
         }
     }
 
     fn handle_message(&mut self, from: NodeId, message: Message, effects: &mut Vec<Effect>) {
         match message {
             Message::Raft(message) => self.handle_raft_message(from, message, effects),
-            Message::Forward { session, batch, term, commands } => {
-                self.handle_forward(from, (session, batch), term, commands, effects);
+            Message::Forward { run_id, batch, term, commands } => {
+                self.handle_forward(from, (run_id, batch), term, commands, effects);
             }
             // Only the leader may refuse proposals. After a false refusal, this node would propose
             // writes again that the leader has already appended.
-            Message::ForwardRefused { session, batch } => {
-                if session == self.config.session && self.leadership.leader == Some(from) {
+            Message::ForwardRefused { run_id, batch } => {
+                if run_id == self.config.run_id && self.leadership.leader == Some(from) {
                     self.proposals.refuse_forward(batch);
                 }
             }
-            Message::ReadRequest { session, context } => {
+            Message::ReadRequest { run_id, context } => {
                 if self.leadership.role == Role::Leader {
-                    self.reads.add_follower_read(FollowerRead { peer: from, session, context });
+                    self.reads.add_follower_read(FollowerRead { peer: from, run_id, context });
                 }
             }
-            Message::ReadResponse { session, context, index } => {
-                if session == self.config.session && self.leadership.leader == Some(from) {
+            Message::ReadResponse { run_id, context, index } => {
+                if run_id == self.config.run_id && self.leadership.leader == Some(from) {
                     self.reads.confirm(context, index);
                 }
             }
@@ -136,7 +136,7 @@ impl Core {
     fn handle_forward(
         &mut self,
         from: NodeId,
-        (session, batch): (u64, u64),
+        (run_id, batch): (u64, u64),
         term: Term,
         mut commands: Vec<EncodedProposal>,
         effects: &mut Vec<Effect>,
@@ -146,7 +146,7 @@ impl Core {
         if !self.is_leader() || self.raft.raft.term != term.get() {
             return;
         }
-        let outcome = self.received_forwards.outcome(term, session, batch).unwrap_or_else(|| {
+        let outcome = self.received_forwards.outcome(term, run_id, batch).unwrap_or_else(|| {
             // All nodes must be able to decode the entries of the log, so invalid commands are
             // dropped here.
             commands.retain(|proposed| Proposal::decode(proposed.command.clone()).is_ok());
@@ -154,11 +154,11 @@ impl Core {
                 true => ForwardOutcome::Appended,
                 false => ForwardOutcome::Refused,
             };
-            self.received_forwards.store(session, batch, outcome);
+            self.received_forwards.store(run_id, batch, outcome);
             outcome
         });
         if outcome == ForwardOutcome::Refused {
-            self.send(from, Message::ForwardRefused { session, batch }, effects);
+            self.send(from, Message::ForwardRefused { run_id, batch }, effects);
         }
     }
 
@@ -201,8 +201,8 @@ impl Core {
         } else if let Some(leader) = self.leadership.leader
             && let Some(context) = self.reads.start_round(self.now)
         {
-            let session = self.config.session;
-            self.send(leader, Message::ReadRequest { session, context }, effects);
+            let run_id = self.config.run_id;
+            self.send(leader, Message::ReadRequest { run_id, context }, effects);
         }
     }
 
@@ -224,8 +224,8 @@ impl Core {
     /// the read request.
     pub(super) fn confirm_reads(&mut self, context: u64, index: Index, effects: &mut Vec<Effect>) {
         for remote in self.reads.confirm(context, index) {
-            let (session, context) = (remote.session, remote.context);
-            self.send(remote.peer, Message::ReadResponse { session, context, index }, effects);
+            let (run_id, context) = (remote.run_id, remote.context);
+            self.send(remote.peer, Message::ReadResponse { run_id, context, index }, effects);
         }
     }
 

@@ -274,7 +274,7 @@ impl<E: Engine> State<E> {
         request: Bytes,
         entry: &mut AppliedEntry,
     ) -> Result<(), Fatal> {
-        let is_own = self.session.is_none_or(|own| own == id.session);
+        let is_own = self.run_id.is_none_or(|own| own == id.run_id());
         let reads = if is_own { Reads::new() } else { Reads::skipped() };
         let updated = updated_key(&proposal.op);
         let result = Attempt::run(self, proposal, request, reads, &mut entry.changes, apply_op);

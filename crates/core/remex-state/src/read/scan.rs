@@ -198,10 +198,7 @@ mod tests {
         let command = Proposal::from(Op::writes(writes));
         let time = BatchTime { wall_ms: 0, steady_ms: 0 };
         let mut batch = BatchBuilder::new(ClusterVersion::FIRST, time, 0);
-        batch.push(&EncodedProposal {
-            id: ProposalId { session: 1, sequence: 1 },
-            command: command.to_bytes(),
-        });
+        batch.push(&EncodedProposal { id: ProposalId::new(1, 1), command: command.to_bytes() });
         state.apply(state.applied().next(), Term(1), batch.finish().into()).unwrap();
     }
 

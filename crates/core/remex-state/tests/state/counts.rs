@@ -46,7 +46,7 @@ fn open<E: Engine>(engine: &Arc<E>, options: Options) -> State<E> {
 fn apply(state: &mut State<impl Engine>, op: Op) {
     let time = BatchTime { wall_ms: 1, steady_ms: 1 };
     let mut batch = BatchBuilder::new(ClusterVersion::QUEUED_DELETES, time, 0);
-    let id = ProposalId { session: 1, sequence: 1 };
+    let id = ProposalId::new(1, 1);
     batch.push(&remex_model::Proposal { id, command: Proposal::from(op).to_bytes() });
     state.apply(state.applied().next(), Term(1), batch.finish().into()).unwrap();
 }
@@ -150,7 +150,7 @@ impl Run {
         let options = Options {
             retention: Retention { revisions_max, ..Retention::default() },
             bucket_keys: NonZeroU64::new(rng.u64(1..6)),
-            session: Some(seed),
+            run_id: Some(seed),
             ..Options::default()
         };
         let engine = Arc::default();

@@ -18,10 +18,7 @@ use crate::listing::put;
 /// Encodes a batch with one command.
 pub(crate) fn batch(time: BatchTime, command: &ExtendedCommand) -> Bytes {
     let mut batch = BatchBuilder::new(ClusterVersion::UPDATES, time, 0);
-    batch.push(&Proposal {
-        id: ProposalId { session: 1, sequence: 1 },
-        command: command.to_bytes(),
-    });
+    batch.push(&Proposal { id: ProposalId::new(1, 1), command: command.to_bytes() });
     batch.finish().into()
 }
 

@@ -53,7 +53,7 @@ fn batch_of(version: ClusterVersion, time_ms: u64, commands: &[Command]) -> Byte
 fn batch_at(version: ClusterVersion, time: BatchTime, commands: &[Command]) -> Bytes {
     let mut builder = BatchBuilder::new(version, time, 0);
     for (sequence, command) in (1..).zip(commands) {
-        let id = ProposalId { session: 1, sequence };
+        let id = ProposalId::new(1, sequence);
         builder.push(&Proposal { id, command: command.to_bytes() });
     }
     Bytes::from(builder.finish())

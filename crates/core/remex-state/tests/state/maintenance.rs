@@ -13,10 +13,7 @@ use remex_state::{Options, State, snapshot};
 fn apply(state: &mut State<MemoryEngine>, command: impl Into<ExtendedCommand>) {
     let mut batch =
         BatchBuilder::new(ClusterVersion::MAINTENANCE, BatchTime { wall_ms: 1, steady_ms: 1 }, 0);
-    batch.push(&Proposal {
-        id: ProposalId { session: 1, sequence: 1 },
-        command: command.into().to_bytes(),
-    });
+    batch.push(&Proposal { id: ProposalId::new(1, 1), command: command.into().to_bytes() });
     state.apply(state.applied().next(), Term(1), Bytes::from(batch.finish())).unwrap();
 }
 

@@ -21,7 +21,7 @@ fn initial_members() -> Membership {
 }
 
 fn change(sequence: u64, changes: &[MemberChange]) -> Bytes {
-    let id = ProposalId { session: 1, sequence };
+    let id = ProposalId::new(1, sequence);
     Bytes::from(MembershipChange { id, changes: changes.to_vec() }.encode())
 }
 
@@ -58,7 +58,7 @@ fn valid_changes_are_applied_and_invalid_ones_are_outcomes() {
     let before = state.hash();
     let add = change(1, &[MemberChange::Add(member(4))]);
     let applied = state.apply_membership(Index(2), Term(2), add).unwrap();
-    assert_eq!(applied.id, ProposalId { session: 1, sequence: 1 });
+    assert_eq!(applied.id, ProposalId::new(1, 1));
     assert_eq!(applied.accepted, Ok(()));
     assert_eq!((applied.membership.len(), state.membership().len()), (4, 4));
     assert_eq!((state.applied(), state.applied_term()), (Index(2), Term(2)));

@@ -42,7 +42,7 @@ impl Store {
     fn apply(&mut self, command: impl Into<ExtendedCommand>) -> Applied {
         let time = BatchTime { wall_ms: self.time_ms, steady_ms: self.time_ms };
         let mut batch = BatchBuilder::new(ClusterVersion::MIRRORS, time, 0);
-        let id = ProposalId { session: 1, sequence: 1 };
+        let id = ProposalId::new(1, 1);
         batch.push(&Proposal { id, command: command.into().to_bytes() });
         let entry = self.state.apply(self.state.applied().next(), Term(1), batch.finish().into());
         entry.unwrap().receipts.remove(0).1.applied

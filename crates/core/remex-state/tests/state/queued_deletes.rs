@@ -25,7 +25,7 @@ fn open(engine: &Arc<MemoryEngine>) -> State<MemoryEngine> {
 fn apply(engine: &Arc<MemoryEngine>, op: Op) -> Applied {
     let (mut state, time) = (open(engine), BatchTime { wall_ms: 1, steady_ms: 1 });
     let mut batch = BatchBuilder::new(ClusterVersion::QUEUED_DELETES, time, 0);
-    let (id, command) = (ProposalId { session: 1, sequence: 1 }, Proposal::from(op).to_bytes());
+    let (id, command) = (ProposalId::new(1, 1), Proposal::from(op).to_bytes());
     batch.push(&remex_model::Proposal { id, command });
     let mut entry = state.apply(state.applied().next(), Term(1), batch.finish().into()).unwrap();
     state.flush().unwrap();

@@ -228,7 +228,7 @@ impl<E: Engine> Run<'_, E> {
         };
         let mut changes = vec![change(), change()];
         changes.truncate(self.rng.usize(..3));
-        let id = ProposalId { session: 7, sequence: self.log.len() as u64 };
+        let id = ProposalId::new(7, self.log.len() as u64);
         let payload = Bytes::from(MembershipChange { id, changes: changes.clone() }.encode());
         let expected = self.membership.apply(&changes);
         let index = self.twin.applied().next();

@@ -72,15 +72,15 @@ fn all_reads_of_a_transaction_share_one_size_limit() {
 }
 
 #[test]
-fn node_skips_reads_of_other_sessions() {
-    // The proposals of these tests have the session 1.
-    for (session, reads) in [(Some(1), 1), (Some(2), 0), (None, 1)] {
-        let mut state = state(Options { session, ..Options::default() });
+fn node_skips_reads_of_other_runs() {
+    // The proposals of these tests have the run id 1.
+    for (run_id, reads) in [(Some(1), 1), (Some(2), 0), (None, 1)] {
+        let mut state = state(Options { run_id, ..Options::default() });
         let then = vec![Operation::Write(put("a", 1)), read("a")];
         let outcome = apply(&mut state, vec![Write::Transaction(Box::new(transaction(then)))]);
         let results = results(outcome);
         assert_eq!(results.len(), 2);
-        assert_eq!(pages(results).len(), reads, "session {session:?}");
+        assert_eq!(pages(results).len(), reads, "run id {run_id:?}");
     }
 }
 

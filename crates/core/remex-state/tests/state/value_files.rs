@@ -22,8 +22,7 @@ pub(crate) fn open(directory: &Path) -> Arc<LsmEngine> {
 }
 
 pub(crate) fn raise(state: &mut State<LsmEngine>, version: ClusterVersion) {
-    let (id, changes) =
-        (ProposalId { session: 1, sequence: 1 }, vec![MemberChange::RaiseVersion(version)]);
+    let (id, changes) = (ProposalId::new(1, 1), vec![MemberChange::RaiseVersion(version)]);
     let payload = MembershipChange { id, changes }.encode().into();
     state.apply_membership(state.applied().next(), Term(1), payload).unwrap().accepted.unwrap();
 }

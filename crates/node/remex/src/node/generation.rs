@@ -77,7 +77,7 @@ impl Generation {
         node_context: &Arc<NodeContext>,
         joined_cluster: &JoinedCluster,
     ) -> Result<(Self, Ended), RecoveryFailure> {
-        let session = random::id()?;
+        let run_id = random::id()?;
         let NodeContext { config, directory, local, status, measurements, .. } = &**node_context;
         let member = local.member();
         let parameters = RecoveryParameters {
@@ -88,7 +88,7 @@ impl Generation {
             node: member.id,
             initial_members: &joined_cluster.members,
             has_log: local.identity.has_log(),
-            session,
+            run_id,
         };
         if !parameters.has_log {
             let path = directory.path().to_owned();
@@ -108,7 +108,7 @@ impl Generation {
         let cluster = Cluster::new(
             joined_cluster.cluster,
             member,
-            session,
+            run_id,
             Arc::clone(status),
             marks,
             node_context.config.security.clone(),
@@ -317,7 +317,7 @@ fn thread_error(error: std::io::Error) -> OpenError {
 fn replica_settings(config: &Config, sizes: &StorageSizes, cluster: &Cluster) -> Settings {
     Settings {
         node: cluster.local_member.id,
-        session: cluster.session,
+        run_id: cluster.session,
         tick: Duration::from_millis(recovery::tick_ms(config)),
         buffer_bytes_max: sizes.buffer_bytes.saturating_mul(3),
         segment_bytes: sizes.segment_bytes,

@@ -22,7 +22,7 @@ use crate::disk::replica_storage::SnapshotDir;
 use crate::{Config, OpenError};
 
 /// No process waits for the result of these changes.
-const NO_PROPOSAL: ProposalId = ProposalId { session: 0, sequence: 0 };
+const NO_PROPOSAL: ProposalId = ProposalId::new(0, 0);
 
 /// Removes all other members from the data of a stopped node, and returns them. Keeps all entries of its log. Does nothing
 /// if the node belongs to no cluster. Blocks the thread.

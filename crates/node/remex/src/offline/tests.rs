@@ -46,7 +46,7 @@ fn data(index: u64, term: u64) -> Bytes {
     let command = Command::put(key, value).to_bytes();
     let mut batch =
         BatchBuilder::new(ClusterVersion::FIRST, BatchTime { wall_ms: index, steady_ms: 0 }, 0);
-    let id = ProposalId { session: 1, sequence: index };
+    let id = ProposalId::new(1, index);
     batch.push(&Proposal { id, command });
     batch.finish().into()
 }
@@ -157,7 +157,7 @@ impl TestDirectory {
         let (mut log, _) = Log::open(disk, options).unwrap();
         for changes in entries {
             let index = log.last_index() + 1;
-            let id = ProposalId { session: 1, sequence: index };
+            let id = ProposalId::new(1, index);
             let data = MembershipChange { id, changes: changes.to_vec() }.encode().into();
             let kind = EntryKind::Membership.to_byte();
             log.append(None, &[LogEntry { index, term: 9, kind, data }]).unwrap();
@@ -177,7 +177,7 @@ impl TestDirectory {
             node: NodeId(1),
             initial_members: &initial_members(),
             has_log: true,
-            session: 5,
+            run_id: 5,
         };
         let snapshot_dir = SnapshotDir::open(directory.snapshots()).unwrap();
         let parts = recovery::open(&parameters, &snapshot_dir).unwrap();

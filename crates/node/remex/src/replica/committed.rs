@@ -73,7 +73,7 @@ mod tests {
         assert_eq!(last_committed(&start, NodeId(2), None), Index(1), "a learner");
         let changes = [MemberChange::Add(member(2)), MemberChange::Promote(NodeId(2))];
         for (entry, change) in start.entries.iter_mut().zip(changes) {
-            let id = ProposalId { session: 1, sequence: 1 };
+            let id = ProposalId::new(1, 1);
             entry.kind = EntryKind::Membership;
             entry.data = MembershipChange { id, changes: vec![change] }.encode().into();
         }

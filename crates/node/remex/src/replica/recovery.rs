@@ -130,7 +130,7 @@ pub(crate) struct RecoveryParameters<'a> {
     /// The initial members of the cluster. Empty if the node joined later.
     pub(crate) initial_members: &'a [Member],
     pub(crate) has_log: bool,
-    pub(crate) session: u64,
+    pub(crate) run_id: u64,
 }
 
 /// Opens and recovers the replica in the data directory.
@@ -151,7 +151,7 @@ pub(crate) fn open(
     start.hard_state.commit = last_committed(&start, parameters.node, applied);
     let Recovery { engine, state, log, installation, .. } = recovery;
     let position = Mark { term: start.hard_state.term, index: Index(log.last_index()) };
-    let core = Core::new(core_config(config, parameters.node, parameters.session), start).map_err(
+    let core = Core::new(core_config(config, parameters.node, parameters.run_id), start).map_err(
         |error| {
             let (part, detail) = (Damaged::Log, error.to_string());
             RecoveryFailure::Ended(Ending::Damaged(Damage { part, detail }))
@@ -184,14 +184,14 @@ fn recovery_options(parameters: &RecoveryParameters<'_>, sizes: StorageSizes) ->
             retention,
             history_disk_bytes: sizes.history_bytes,
             space: parameters.space,
-            session: Some(parameters.session),
+            run_id: Some(parameters.run_id),
             ..StateOptions::default()
         },
         log: log_options(
             parameters.cluster,
             parameters.node,
             sizes.segment_bytes,
-            parameters.session,
+            parameters.run_id,
         ),
     }
 }
@@ -283,13 +283,13 @@ pub(crate) fn log_options(
     LogOptions { segment_bytes, grown_bytes, ..LogOptions::new(owner, seed) }
 }
 
-fn core_config(config: &Config, id: NodeId, session: u64) -> CoreConfig {
+fn core_config(config: &Config, id: NodeId, run_id: u64) -> CoreConfig {
     let tick_ms = tick_ms(config);
     let ticks = |ms: u64| usize::try_from(ms.div_ceil(tick_ms)).unwrap_or(usize::MAX).max(1);
     CoreConfig {
         election_ticks: ticks(config.election_timeout_ms),
         heartbeat_ticks: ticks(config.heartbeat_ms),
-        ..CoreConfig::new(id, session)
+        ..CoreConfig::new(id, run_id)
     }
 }
 

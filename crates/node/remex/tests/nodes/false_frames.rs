@@ -70,15 +70,15 @@ impl Fuzzer {
 
     /// Returns `None` for a frame that is not well-formed, because such a frame would only close the connection.
     fn frame(&mut self) -> Option<Vec<u8>> {
-        let [session, batch, number] = [(); 3].map(|()| self.number());
+        let [run_id, batch, number] = [(); 3].map(|()| self.number());
         let mut out = Vec::new();
         match self.random.u8(..16) {
             0 => self.vitals().encode(&mut out),
-            1 => Message::Forward { session, batch, term: Term(self.term), commands: Vec::new() }
+            1 => Message::Forward { run_id, batch, term: Term(self.term), commands: Vec::new() }
                 .encode(&mut out),
-            2 => Message::ForwardRefused { session, batch }.encode(&mut out),
-            3 => Message::ReadRequest { session, context: batch }.encode(&mut out),
-            4 => Message::ReadResponse { session, context: batch, index: Index(number) }
+            2 => Message::ForwardRefused { run_id, batch }.encode(&mut out),
+            3 => Message::ReadRequest { run_id, context: batch }.encode(&mut out),
+            4 => Message::ReadResponse { run_id, context: batch, index: Index(number) }
                 .encode(&mut out),
             _ => {
                 return Some(self.raft_message())

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use remex_model::{Consistency, Error, ErrorCode, RefusalCause, Revision};
 
 use super::events::Selection;
-use super::{NO_WATCH, Session, Watch};
+use super::{NO_WATCH, Watch, WatchStream};
 use crate::convert;
 use crate::proto::{WatchCreateRequest, WatchResponse};
 use crate::status::{Code, Status};
@@ -12,7 +12,7 @@ use crate::status::{Code, Status};
 /// Maximum number of watches on one stream. It is half of the default limit of a node.
 const WATCHES_MAX: usize = 20_000;
 
-impl Session<'_> {
+impl WatchStream<'_> {
     pub(super) async fn create(&mut self, request: WatchCreateRequest) -> Result<(), Status> {
         let key =
             if request.key.is_empty() { Bytes::from_static(&[0]) } else { request.key.clone() };

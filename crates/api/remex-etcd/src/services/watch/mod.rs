@@ -33,7 +33,7 @@ const NO_WATCH: i64 = -1;
 const PROGRESS_INTERVAL_MIN: Duration = Duration::from_millis(100);
 
 /// One stream.
-struct Session<'a> {
+struct WatchStream<'a> {
     context: &'a Context,
     responses: &'a Responses,
     watches: WatchSet<Watch>,
@@ -65,28 +65,28 @@ pub(crate) async fn watch(
     responses: &Responses,
 ) -> Result<(), Status> {
     let (watches, reported) = (WatchSet::default(), Revision(0));
-    let mut session = Session { context, responses, watches, next_id: 0, reported };
+    let mut stream = WatchStream { context, responses, watches, next_id: 0, reported };
     let interval = context.api.options.progress_interval.max(PROGRESS_INTERVAL_MIN);
     let mut tick = pin!(sleep(interval));
     // The watches continue after the client has closed its direction, as each client of the gateway does.
     let mut has_requests = true;
     loop {
-        let is_free = !session.watches.is_busy();
+        let is_free = !stream.watches.is_busy();
         tokio::select! {
-            update = session.watches.next() => session.send_ready(update).await?,
+            update = stream.watches.next() => stream.send_ready(update).await?,
             request = requests.next(), if is_free && has_requests => match request? {
-                Some(request) => session.handle(request).await?,
+                Some(request) => stream.handle(request).await?,
                 None => has_requests = false,
             },
             () = &mut tick, if is_free => {
-                session.notify_idle();
+                stream.notify_idle();
                 tick.set(sleep(interval));
             }
         }
     }
 }
 
-impl Session<'_> {
+impl WatchStream<'_> {
     async fn handle(&mut self, request: WatchRequest) -> Result<(), Status> {
         if let Some(request) = request.create_request {
             // The box keeps the future of an idle stream small.

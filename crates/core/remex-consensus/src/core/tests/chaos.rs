@@ -133,8 +133,8 @@ fn check_random_faults(seeds: u64) -> (usize, usize, usize) {
         let Some(leader) = cluster.leader_now() else { panic!("no leader in seed {seed}") };
         cluster.propose(leader, u64::MAX);
         cluster.tick(10);
-        let session = 1000 + leader;
-        assert_eq!(cluster.commands(leader).last(), Some(&(session, u64::MAX)), "seed {seed}");
+        let run_id = 1000 + leader;
+        assert_eq!(cluster.commands(leader).last(), Some(&(run_id, u64::MAX)), "seed {seed}");
         let nodes = cluster.roles(leader).into_iter().filter(|(id, _)| *id < FIRST_PENDING_ID);
         for (id, role) in nodes {
             assert!(

@@ -435,7 +435,7 @@ impl Cluster {
         let batches = self.node(id).applied.iter().filter(batch);
         batches
             .flat_map(|entry| Batch::decode(entry.data.clone()).unwrap().commands)
-            .map(|proposed| (proposed.id.session, proposed.id.sequence))
+            .map(|proposed| (proposed.id.run_id(), proposed.id.sequence))
             .collect()
     }
 

@@ -86,11 +86,11 @@ fn proposal_lost_with_its_leader_is_applied_once() {
     let new = cluster.leader();
     assert_ne!(new, old);
     cluster.tick(20);
-    let session = 1000 + follower;
-    assert_eq!(cluster.commands(follower), [(session, 1)]);
+    let run_id = 1000 + follower;
+    assert_eq!(cluster.commands(follower), [(run_id, 1)]);
     cluster.disconnected.clear();
     cluster.tick(60);
-    assert_eq!(cluster.commands(old), [(session, 1)]);
+    assert_eq!(cluster.commands(old), [(run_id, 1)]);
 }
 
 #[test]
@@ -171,13 +171,13 @@ fn responses_to_an_earlier_run_are_ignored() {
     cluster.propose(follower, 2);
     let from = NodeId(leader);
     let earlier = 1;
-    let reply = Message::ReadResponse { session: earlier, context: 1, index: Index(0) };
+    let reply = Message::ReadResponse { run_id: earlier, context: 1, index: Index(0) };
     cluster.handle(follower, Event::Message { from, message: reply });
     assert_eq!(cluster.nodes[&NodeId(follower)].ready_reads, []);
-    let refused = Message::ForwardRefused { session: earlier, batch: 1 };
+    let refused = Message::ForwardRefused { run_id: earlier, batch: 1 };
     cluster.handle(follower, Event::Message { from, message: refused });
-    let session = 1000 + follower;
-    let refused = Message::ForwardRefused { session, batch: 1 };
+    let run_id = 1000 + follower;
+    let refused = Message::ForwardRefused { run_id, batch: 1 };
     let node = cluster.nodes.get_mut(&NodeId(follower)).unwrap();
     let forwards = |core: &mut Core, event: Event| {
         let mut effects = Vec::new();

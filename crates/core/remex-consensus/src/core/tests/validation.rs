@@ -102,10 +102,10 @@ fn only_the_leader_answers_forwarded_requests() {
     cluster.disconnected = vec![NodeId(leader)];
     cluster.propose(follower, 9);
     cluster.handle(follower, Event::Read { sequence: 10, ttl_ticks: 100 });
-    let session = cluster.node(follower).core.config.session;
+    let run_id = cluster.node(follower).core.config.run_id;
     for number in 0..20 {
-        let refusal = Message::ForwardRefused { session, batch: number };
-        let response = Message::ReadResponse { session, context: number, index: Index(0) };
+        let refusal = Message::ForwardRefused { run_id, batch: number };
+        let response = Message::ReadResponse { run_id, context: number, index: Index(0) };
         for message in [refusal, response] {
             cluster.handle(follower, Event::Message { from: NodeId(other), message });
         }

@@ -134,7 +134,7 @@ pub(crate) struct CountIndex {
 impl CountIndex {
     /// Creates the index of a store with this revision.
     pub(crate) fn new(revision: Revision, options: &Options) -> Self {
-        let seed = options.session.unwrap_or(0);
+        let seed = options.run_id.unwrap_or(0);
         let mut boundaries = Boundaries::default();
         boundaries.insert(0, &[]);
         Self {

@@ -24,7 +24,7 @@ const SMALL: usize = 1000;
 const LARGE: usize = 16 << 10;
 
 const TICK: Duration = Duration::from_millis(50);
-const ID: ProposalId = ProposalId { session: 1, sequence: 1 };
+const ID: ProposalId = ProposalId::new(1, 1);
 
 struct Node {
     cleaner: Cleaner,

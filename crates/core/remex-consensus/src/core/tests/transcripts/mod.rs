@@ -218,9 +218,9 @@ impl Cluster {
             }
         }
         if let Effect::Apply { entries } = effect {
-            let session = self.nodes[&id].core.config.session;
+            let run_id = self.nodes[&id].core.config.run_id;
             let changes = entries.iter().filter_map(describe::change);
-            for _ in changes.filter(|change| change.id.session == session) {
+            for _ in changes.filter(|change| change.id.run_id() == run_id) {
                 transcript
                     .lines
                     .push(format!("{} responds to change: applied", describe::name(id)));

@@ -1,5 +1,9 @@
 //! The proposals of this node's clients, until this node has applied them or they time out.
 //!
+//! A proposal *waits* until there is a leader, is then *sent* to it, and is *resolved* when this node applies its entry. If
+//! the leader refuses or loses it, it waits again. The run id of the node and a sequence number identify a proposal, and all
+//! times are ticks.
+//!
 //! # A retry never applies a proposal twice
 //!
 //! Each proposal is given to the leader of one term T. If this node is the leader, it appends the
@@ -20,48 +24,71 @@ use remex_model::{ProposalId, Term};
 
 use crate::Message;
 
-/// A message with proposals gets one more period before its retry for each such size. An early copy would delay the original.
+/// The retry of a message waits one more period for each such size. A large message takes long to arrive, and an early
+/// copy would delay it further.
 const BYTES_PER_RETRY_PERIOD: u64 = 2 << 20;
 
-/// The term of the leader that received a proposal. `batch` is the number of the message to this
-/// leader, or `None` if this node was the leader itself.
+/// Size of the id and the length that precede each command in a log entry.
+const HEAD_BYTES: usize = 20;
+
+/// How a proposal was given to a leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Sent {
+    /// The term of that leader.
     term: Term,
+    /// The number of the message to the leader, or `None` if this node was the leader itself.
     batch: Option<u64>,
 }
 
+/// An unresolved proposal.
 #[derive(Debug)]
 struct Pending {
     command: Bytes,
-    expires: u64,
+    expires_at: u64,
     /// The last leader that received the proposal. If that leader has failed, the proposal waits
     /// for the next one.
     sent: Option<Sent>,
 }
 
+/// A message with proposals that this node may have to send again.
 #[derive(Debug)]
 struct Forwarded {
     term: Term,
-    sent: u64,
+    sent_at: u64,
     /// Size of the commands.
     bytes: u64,
     sequences: Vec<u64>,
+}
+
+/// A proposal that the leader has refused, and the number of the message that contained it.
+#[derive(Debug)]
+struct Refused {
+    sequence: u64,
+    batch: u64,
+}
+
+/// A proposal that has timed out.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Expired {
+    pub(crate) sequence: u64,
+    /// Whether a leader may have appended it. Otherwise its client can be sure that nothing was written.
+    pub(crate) may_be_applied: bool,
 }
 
 /// The unresolved proposals of this run.
 #[derive(Debug, Default)]
 pub(crate) struct Proposals {
     run_id: u64,
+    /// All unresolved proposals, by sequence. The other fields refer to them.
     pending: BTreeMap<u64, Pending>,
     /// Proposals that must be sent to a leader.
     waiting: BTreeSet<u64>,
-    /// Proposals that the leader refused, each with the number of the message that contained it.
-    /// They are sent again only after the next tick. Otherwise, a leader that is transferring its
+    /// These are sent again only after the next tick. Otherwise, a leader that is transferring its
     /// leadership would get them in a loop.
-    refused: Vec<(u64, u64)>,
+    refused: Vec<Refused>,
     /// Messages to the leader with proposals that are not applied yet, by message number.
     forwarded: BTreeMap<u64, Forwarded>,
+    /// The number of the newest message.
     last_batch: u64,
     /// The highest term of an applied entry.
     applied_term: Term,
@@ -72,8 +99,8 @@ impl Proposals {
         Self { run_id, ..Self::default() }
     }
 
-    pub(crate) fn add(&mut self, sequence: u64, command: Bytes, expires: u64) {
-        let pending = Pending { command, expires, sent: None };
+    pub(crate) fn add(&mut self, sequence: u64, command: Bytes, expires_at: u64) {
+        let pending = Pending { command, expires_at, sent: None };
         let before = self.pending.insert(sequence, pending);
         assert!(before.is_none(), "sequences are unique within a run");
         self.waiting.insert(sequence);
@@ -101,16 +128,18 @@ impl Proposals {
         let commands = self.take(Sent { term, batch: Some(batch) }, bytes_max);
         let sequences = commands.iter().map(|proposed| proposed.id.sequence).collect();
         let bytes = commands.iter().map(|proposed| proposed.command.len() as u64).sum();
-        self.forwarded.insert(batch, Forwarded { term, sent: now, bytes, sequences });
+        self.forwarded.insert(batch, Forwarded { term, sent_at: now, bytes, sequences });
         Message::Forward { run_id: self.run_id, batch, term, commands }
     }
 
+    /// Takes the oldest waiting proposals, and records how they are sent.
     fn take(&mut self, sent: Sent, bytes_max: usize) -> Vec<EncodedProposal> {
         let mut bytes = 0;
         let mut taken = Vec::new();
         while let Some(&sequence) = self.waiting.first() {
             let pending = self.pending.get_mut(&sequence).expect("waiting proposals are pending");
-            bytes += pending.command.len() + 20;
+            bytes += HEAD_BYTES + pending.command.len();
+            // The first proposal may exceed the limit, or it would wait forever.
             if !taken.is_empty() && bytes > bytes_max {
                 break;
             }
@@ -137,33 +166,37 @@ impl Proposals {
     pub(crate) fn refuse_forward(&mut self, batch: u64) {
         let Some(forwarded) = self.forwarded.remove(&batch) else { return };
         for sequence in forwarded.sequences {
-            self.refused.push((sequence, batch));
+            self.refused.push(Refused { sequence, batch });
         }
     }
 
-    /// Makes refused proposals wait again, unless a later leader has received them.
+    /// Makes refused proposals wait again.
     fn retry_refused(&mut self) {
-        for (sequence, batch) in std::mem::take(&mut self.refused) {
-            let sent = self.pending.get(&sequence).and_then(|pending| pending.sent);
-            if sent.is_some_and(|sent| sent.batch == Some(batch)) {
+        for Refused { sequence, batch } in std::mem::take(&mut self.refused) {
+            let Some(pending) = self.pending.get(&sequence) else { continue };
+            // If a later leader has received the proposal since, another copy could be applied twice.
+            if pending.sent.is_some_and(|sent| sent.batch == Some(batch)) {
                 self.waiting.insert(sequence);
             }
         }
     }
 
-    /// Handles the first entry of a new term. Proposals that an earlier leader received are lost
-    /// now, so they wait again.
+    /// Notes the term of the entry that is applied next. If it is a new term, the unresolved proposals that an earlier
+    /// leader received are lost, so they wait again.
     pub(crate) fn start_term(&mut self, term: Term) {
-        if std::mem::replace(&mut self.applied_term, term) == term {
+        if self.applied_term == term {
             return;
         }
-        let is_lost = |pending: &Pending| pending.sent.is_some_and(|sent| sent.term < term);
-        let lost = self.pending.iter().filter(|(_, pending)| is_lost(pending));
-        self.waiting.extend(lost.map(|(&sequence, _)| sequence));
+        self.applied_term = term;
+        for (&sequence, pending) in &self.pending {
+            if pending.sent.is_some_and(|sent| sent.term < term) {
+                self.waiting.insert(sequence);
+            }
+        }
         self.forwarded.retain(|_, forwarded| forwarded.term >= term);
     }
 
-    /// Removes a proposal because its entry is applied next.
+    /// Removes a proposal because its entry is applied next. Ignores those of other nodes and of earlier runs.
     pub(crate) fn resolve(&mut self, id: ProposalId) {
         if id.run_id() == self.run_id {
             self.pending.remove(&id.sequence);
@@ -172,44 +205,66 @@ impl Proposals {
         }
     }
 
-    /// Removes the proposals that have timed out. Returns the sequence of each, and whether it may
-    /// still be applied. Refused proposals may be sent again.
-    pub(crate) fn tick(&mut self, now: u64) -> Vec<(u64, bool)> {
+    /// Makes refused proposals wait again, and removes those that have timed out.
+    pub(crate) fn tick(&mut self, now: u64) -> Vec<Expired> {
+        // This comes first, so that a refused proposal that expires now counts as certainly not applied.
         self.retry_refused();
-        let expired = self.pending.extract_if(.., |_, pending| pending.expires <= now);
-        expired.map(|(sequence, _)| (sequence, !self.waiting.remove(&sequence))).collect()
+        let mut expired = Vec::new();
+        for (sequence, _) in self.pending.extract_if(.., |_, pending| pending.expires_at <= now) {
+            let was_waiting = self.waiting.remove(&sequence);
+            expired.push(Expired { sequence, may_be_applied: !was_waiting });
+        }
+        expired
     }
 
-    /// Returns the messages with proposals to which the leader of `term` has not responded for
-    /// `retry_ticks`, or for longer if they are large. A repeated message has the same number.
+    /// Returns the messages whose proposals are still unresolved after `retry_ticks`, or later if they are large. A repeated
+    /// message has the same number, by which the leader of `term` recognizes it. Also forgets finished messages.
     pub(crate) fn retries(&mut self, term: Term, now: u64, retry_ticks: u64) -> Vec<Message> {
-        let (run_id, pending) = (self.run_id, &self.pending);
-        let mut again = Vec::new();
+        let run_id = self.run_id;
+        let mut messages = Vec::new();
         self.forwarded.retain(|&batch, forwarded| {
-            let periods = 1 + forwarded.bytes / BYTES_PER_RETRY_PERIOD;
-            if now < forwarded.sent + periods * retry_ticks {
+            if !forwarded.is_due(now, retry_ticks) {
                 return true;
             }
-            let sent = Some(Sent { term: forwarded.term, batch: Some(batch) });
-            let commands: Vec<EncodedProposal> = forwarded
-                .sequences
-                .iter()
-                .filter_map(|&sequence| {
-                    let pending = pending.get(&sequence).filter(|found| found.sent == sent)?;
-                    let id = ProposalId::new(run_id, sequence);
-                    Some(EncodedProposal { id, command: pending.command.clone() })
-                })
-                .collect();
+            let commands = forwarded.unresolved(run_id, batch, &self.pending);
             if commands.is_empty() {
                 return false;
             }
+            // A later leader must not get the proposals before `start_term` has shown that they are lost.
             if forwarded.term == term {
-                forwarded.sent = now;
-                again.push(Message::Forward { run_id, batch, term, commands });
+                forwarded.sent_at = now;
+                messages.push(Message::Forward { run_id, batch, term, commands });
             }
             true
         });
-        again
+        messages
+    }
+}
+
+impl Forwarded {
+    fn is_due(&self, now: u64, retry_ticks: u64) -> bool {
+        let periods = 1 + self.bytes / BYTES_PER_RETRY_PERIOD;
+        now >= self.sent_at + periods * retry_ticks
+    }
+
+    /// Returns the proposals of this message that are still pending, and that no later message has taken over. `batch` is the
+    /// number of this message.
+    fn unresolved(
+        &self,
+        run_id: u64,
+        batch: u64,
+        pending: &BTreeMap<u64, Pending>,
+    ) -> Vec<EncodedProposal> {
+        let in_this_message = Some(Sent { term: self.term, batch: Some(batch) });
+        let mut commands = Vec::new();
+        for &sequence in &self.sequences {
+            let Some(proposal) = pending.get(&sequence) else { continue };
+            if proposal.sent == in_this_message {
+                let id = ProposalId::new(run_id, sequence);
+                commands.push(EncodedProposal { id, command: proposal.command.clone() });
+            }
+        }
+        commands
     }
 }
 
@@ -288,7 +343,9 @@ mod tests {
         proposals.take_for_forward(Term(1), 0, usize::MAX);
         proposals.add(2, Bytes::new(), 100);
         assert_eq!(proposals.tick(99), []);
-        assert_eq!(proposals.tick(100), [(1, true), (2, false)]);
+        let sent = Expired { sequence: 1, may_be_applied: true };
+        let waiting = Expired { sequence: 2, may_be_applied: false };
+        assert_eq!(proposals.tick(100), [sent, waiting]);
         assert!(!proposals.has_waiting());
     }
 

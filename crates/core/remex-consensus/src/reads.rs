@@ -3,16 +3,19 @@
 //! The leader stores its commit index, and confirms its leadership with one round of heartbeats.
 //! Then all reads of this round may read any state that includes the entry at this index.
 //!
-//! The leader runs one round at a time. Reads that arrive during a round wait for the next round:
-//! reads of the leader's clients and read requests of followers. A follower has one read request to
-//! the leader at a time. Each round and request has its own number, so a late response confirms
-//! nothing.
+//! The leader runs one round at a time, for the reads of its own clients and the read requests of followers. A read that
+//! arrives during a round must wait for the next one, because the index of the running round may lack a write that was
+//! acknowledged before the read. On a follower, a round is one read request to the leader.
+//!
+//! So a read first *waits*, then belongs to a *round*, is then *confirmed* with an index, and is *ready* once this node has
+//! applied that entry. A sequence number identifies a read, and all times are ticks. Each round has its own number, which the
+//! Raft library calls a `context`, so a late response confirms nothing.
 
 use std::collections::BTreeMap;
 
 use remex_model::{Index, NodeId};
 
-/// A read request of a follower.
+/// A read request of a follower. The response repeats the run id and the number of the follower's round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct FollowerRead {
     pub(crate) peer: NodeId,
@@ -25,7 +28,8 @@ pub(crate) struct FollowerRead {
 #[derive(Debug)]
 struct ReadRound {
     context: u64,
-    since: u64,
+    /// The start of the round, or its last retry.
+    sent_at: u64,
     sequences: Vec<u64>,
     follower_reads: Vec<FollowerRead>,
 }
@@ -33,7 +37,7 @@ struct ReadRound {
 /// The reads of this node's clients. On a leader, also the read requests of followers.
 #[derive(Debug, Default)]
 pub(crate) struct Reads {
-    /// The tick in which each read times out, by sequence.
+    /// All reads without a response: the tick in which each times out, by sequence.
     pending: BTreeMap<u64, u64>,
     /// Reads of this node's clients that wait for the next round of heartbeats.
     waiting: Vec<u64>,
@@ -63,14 +67,14 @@ impl Reads {
     /// with a request to the leader. Returns the number of the round, or `None` if no read waits or
     /// another round is running.
     pub(crate) fn start_round(&mut self, now: u64) -> Option<u64> {
-        if self.round.is_some() || (self.waiting.is_empty() && self.follower_reads.is_empty()) {
+        if self.round.is_some() || !self.has_waiting() {
             return None;
         }
         self.last_context += 1;
         let context = self.last_context;
         let sequences = std::mem::take(&mut self.waiting);
         let follower_reads = std::mem::take(&mut self.follower_reads);
-        self.round = Some(ReadRound { context, since: now, sequences, follower_reads });
+        self.round = Some(ReadRound { context, sent_at: now, sequences, follower_reads });
         Some(context)
     }
 
@@ -85,6 +89,7 @@ impl Reads {
         round.follower_reads
     }
 
+    /// Returns the number of items in memory. It falls to 0 once all reads have ended.
     pub(crate) fn unfinished(&self) -> usize {
         let rounds = self.confirmed.len() + usize::from(self.round.is_some());
         self.pending.len() + self.waiting.len() + self.follower_reads.len() + rounds
@@ -103,12 +108,12 @@ impl Reads {
             if *entry.key() > applied {
                 break;
             }
-            ready.extend(
-                entry
-                    .remove()
-                    .into_iter()
-                    .filter(|sequence| self.pending.remove(sequence).is_some()),
-            );
+            for sequence in entry.remove() {
+                // A read that has timed out during its round already has a response.
+                if self.pending.remove(&sequence).is_some() {
+                    ready.push(sequence);
+                }
+            }
         }
         ready
     }
@@ -118,30 +123,37 @@ impl Reads {
     /// ignore the response to the first attempt, and never read from a leader that is slower than
     /// the retries.
     pub(crate) fn retry(&mut self, now: u64, retry_ticks: u64) -> Option<u64> {
-        let round = self.round.as_mut().filter(|round| now >= round.since + retry_ticks)?;
-        round.since = now;
+        let round = self.round.as_mut()?;
+        if now < round.sent_at + retry_ticks {
+            return None;
+        }
+        round.sent_at = now;
         Some(round.context)
     }
 
     /// Moves the unconfirmed reads to the next round of heartbeats, because the leader has changed.
     pub(crate) fn restart_round(&mut self) {
         if let Some(round) = self.round.take() {
+            // The requests of followers are dropped, because the followers repeat them.
             self.waiting.extend(round.sequences);
         }
     }
 
-    /// Removes the reads that have timed out.
+    /// Removes the reads that have timed out, and returns their sequences.
     pub(crate) fn expire(&mut self, now: u64) -> Vec<u64> {
         let expired = self.pending.extract_if(.., |_, expires| *expires <= now);
         let expired: Vec<u64> = expired.map(|(sequence, _)| sequence).collect();
-        if !expired.is_empty() {
-            self.waiting.retain(|sequence| self.pending.contains_key(sequence));
-            self.confirmed.retain(|_, sequences| {
-                sequences.retain(|sequence| self.pending.contains_key(sequence));
-                !sequences.is_empty()
-            });
-            debug_assert!(self.waiting.len() <= self.pending.len(), "waiting reads are pending");
+        if expired.is_empty() {
+            return expired;
         }
+        // Without a leader, or after a confirmation with an index that never exists, these lists would grow forever.
+        let is_pending = |sequence: &u64| self.pending.contains_key(sequence);
+        self.waiting.retain(is_pending);
+        self.confirmed.retain(|_, sequences| {
+            sequences.retain(is_pending);
+            !sequences.is_empty()
+        });
+        debug_assert!(self.waiting.len() <= self.pending.len(), "waiting reads are pending");
         expired
     }
 }

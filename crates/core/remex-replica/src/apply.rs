@@ -32,7 +32,7 @@ pub enum EntryEffect {
 impl<S: Storage, R> Replica<S, R> {
     /// See [`State::is_crowded`].
     pub fn is_crowded(&self) -> bool {
-        self.state.read().unwrap_or_else(PoisonError::into_inner).is_crowded()
+        self.read_state().is_crowded()
     }
 
     /// Carries out effects in order. If entries must wait for a flush, so do the later effects that need them.

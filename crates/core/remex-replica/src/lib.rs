@@ -6,6 +6,15 @@
 //! response, or a [`Job`] that takes long. The node (`remex`) and the simulator (`remex-sim`) are
 //! two hosts of the same code.
 //!
+//! A write passes the modules in this order:
+//!
+//! 1. `replica` gives it to the consensus core, and turns the effects of the core into calls of the host.
+//! 2. `log_writer` appends and syncs its entry, on a thread that the host chooses.
+//! 3. `apply` passes the committed entry to the state machine, and responds to the client.
+//! 4. `maintenance` later flushes the changes to the engine, and `log_retention` lets the log delete the entry.
+//!
+//! After a start, `recovery` rebuilds the state from the engine and the log.
+//!
 //! When a replica ends, [`Step`] describes what the node does next, for example a repair of its data.
 //! The module [`watch`] passes the applied changes to the clients that watch their keys.
 //!
@@ -13,7 +22,8 @@
 //!
 //! - One call of [`Replica::turn`] handles all waiting inputs. They share one log entry, one
 //!   message per peer, and one sync.
-//! - The replica sends messages before it applies entries and before it writes the log.
+//! - The replica sends messages before it applies entries and before it writes the log, so that
+//!   the other members work at the same time.
 //! - It applies entries during the call, so a read sees all entries that it must see.
 //! - Each request gets exactly one response, unless the replica ends first.
 //! - The order of a hash map has no influence, so equal inputs cause equal outputs.
@@ -35,6 +45,7 @@ mod host;
 mod input;
 mod leases;
 mod life_cycle;
+mod log_retention;
 mod log_writer;
 mod maintenance;
 mod members;

@@ -1,4 +1,10 @@
-//! Writes the log. All waiting writes are appended together and synced once.
+//! Writes the log. All waiting writes are appended together and synced once (group commit).
+//!
+//! The replica does no I/O, so it describes its needs as [`LogRequest`]s. The host collects them, passes them to
+//! [`LogWriter::run`] on a thread of its choice, and returns the [`LogDone`] to the replica as an input.
+//!
+//! The log consists of segment files. Creating or deleting one is slow and would delay writes, so the writer only returns a
+//! job for it. The host runs the job elsewhere, and its result comes back as another request.
 
 use std::collections::VecDeque;
 
@@ -7,6 +13,7 @@ use remex_log::{Disk, Log, LogEntry, LogError, ReleasedFile, Spare, SpareJob, Tr
 use remex_model::Index;
 
 use crate::convert::{ReadError, entry_from_log, entry_to_log, hard_state_to_log};
+use crate::log_retention::Retained;
 use crate::{Damage, Damaged, Ending};
 
 /// Work for the [`LogWriter`].
@@ -72,7 +79,7 @@ pub struct LogDone<D: Disk> {
     pub make_segment: Option<SpareJob<D>>,
     /// A job that deletes the first segment file.
     pub remove_segment: Option<TrimJob<D>>,
-    /// The files of removed segments.
+    /// The open files of removed segments. Closing them frees their disk space, and is a job too.
     pub released: Vec<ReleasedFile<D>>,
 }
 
@@ -84,8 +91,8 @@ pub struct LogDone<D: Disk> {
 #[derive(Debug)]
 pub struct LogWriter<D: Disk> {
     log: Log<D>,
-    /// The log keeps the entries after this one, and at least this number of bytes.
-    keep: (Index, u64),
+    /// The content of the last [`LogRequest::Keep`]. Until the first one, the log keeps everything.
+    retained: Retained,
     /// Writes that did not fit on the disk, in order.
     waiting: VecDeque<LogWrite>,
 }
@@ -93,7 +100,7 @@ pub struct LogWriter<D: Disk> {
 impl<D: Disk> LogWriter<D> {
     /// Creates a writer for this log.
     pub fn new(log: Log<D>) -> Self {
-        Self { log, keep: (Index(0), 0), waiting: VecDeque::new() }
+        Self { log, retained: Retained { after: Index(0), bytes: 0 }, waiting: VecDeque::new() }
     }
 
     /// Carries out all requests. Writes are synced together at the end.
@@ -102,17 +109,20 @@ impl<D: Disk> LogWriter<D> {
     /// Returns an error if the log cannot be read or written. The writer must not be used again
     /// then.
     pub fn run(&mut self, requests: &mut Vec<LogRequest<D>>) -> Result<LogDone<D>, Ending> {
-        let (mut read, mut released, mut mark_synced) = (Vec::new(), Vec::new(), false);
+        let mut read = Vec::new();
+        let mut released = Vec::new();
+        let mut mark_synced = false;
         for request in requests.drain(..) {
             match request {
                 LogRequest::Write(write) => self.waiting.push_back(write),
+                // Every call appends the waiting writes, so this request only has to cause one.
                 LogRequest::Retry => {}
                 LogRequest::Read { fetch, from, to, bytes_max } => {
                     let entries = self.read(from, to, bytes_max).map_err(cannot_read)?;
                     read.push((fetch, entries));
                 }
                 LogRequest::MarkSynced => mark_synced = true,
-                LogRequest::Keep { after, bytes } => self.keep = (after, bytes),
+                LogRequest::Keep { after, bytes } => self.retained = Retained { after, bytes },
                 LogRequest::AddSegment(segment) => self.log.add_spare(segment),
                 LogRequest::ForgetSegment(segment) => released.push(self.log.finish_trim(segment)),
             }
@@ -121,12 +131,13 @@ impl<D: Disk> LogWriter<D> {
         if synced.is_some() {
             self.log.sync().map_err(cannot_write)?;
         }
+        // The mark comes after the sync, because it claims that everything before it is on the disk.
         if mark_synced {
             self.log.mark_synced().map_err(cannot_write)?;
         }
         // `trim_job` comes before `spare_job`, because the log can reuse the file of a removed
         // segment.
-        let remove_segment = self.log.trim_job(self.keep.0.get(), self.keep.1);
+        let remove_segment = self.log.trim_job(self.retained.after.get(), self.retained.bytes);
         Ok(LogDone {
             synced,
             read,
@@ -145,14 +156,18 @@ impl<D: Disk> LogWriter<D> {
         let mut last = None;
         while let Some(write) = self.waiting.front() {
             assert!(
-                last < Some(write.number),
+                last.is_none_or(|last| last < write.number),
                 "writes reach the log in the order of their numbers"
             );
             let entries: Vec<LogEntry> = write.entries.iter().cloned().map(entry_to_log).collect();
-            // The limits of the cluster can allow larger entries than the options of this node.
-            entries.iter().for_each(|entry| self.log.enlarge_segments(entry.data.len()));
+            // An entry must fit into one segment. The limits of the cluster can allow larger entries than the options of
+            // this node expect.
+            for entry in &entries {
+                self.log.enlarge_segments(entry.data.len());
+            }
             match self.log.append(write.hard_state.map(hard_state_to_log), &entries) {
                 Ok(()) => last = Some(write.number),
+                // The write stays in the queue, and later ones must not pass it.
                 Err(LogError::Full(_)) => break,
                 Err(error) => return Err(cannot_write(error)),
             }
@@ -171,12 +186,13 @@ impl<D: Disk> LogWriter<D> {
     }
 }
 
+/// Other members can repair damaged data. Any other failure of the disk ends the process.
 fn cannot_read(error: ReadError) -> Ending {
     let detail = format!("cannot read the log: {error}");
-    match error.is_damage() {
-        true => Ending::Damaged(Damage { part: Damaged::Log, detail }),
-        false => Ending::Failed(detail),
+    if error.is_damage() {
+        return Ending::Damaged(Damage { part: Damaged::Log, detail });
     }
+    Ending::Failed(detail)
 }
 
 fn cannot_write(error: LogError) -> Ending {

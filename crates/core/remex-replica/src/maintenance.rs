@@ -1,13 +1,21 @@
-//! Limits the use of memory and disk: flushes the state to the engine, and removes log segments
-//! that the engine no longer needs.
+//! Limits the use of memory and disk: measures the free space, and flushes the state to the engine.
+//!
+//! Applying an entry changes only a buffer in memory. A *flush* freezes this buffer, and a job writes it to the engine while
+//! a new buffer takes the next changes. Afterwards the memory is free, and the log may delete the entries
+//! ([`crate::log_retention`]). Until then the log has all changes, so a late or failed flush loses nothing.
+//!
+//! Only one flush runs at a time. If the disk has no space for it, the frozen buffer returns and is written later. While the
+//! disk stays full, each flush also drops the history, so that deleting keys frees space at once.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::{Arc, PoisonError, RwLockReadGuard};
 use std::time::Duration;
 
 use remex_engine::Engine;
 use remex_model::{Index, NodeId};
+use remex_state::{FrozenBuffer, State};
 
 use crate::auto_compaction::AutoCompaction;
+use crate::log_retention::LogRetention;
 use crate::space::{RESERVE_BYTES, measure};
 use crate::{
     Bug, Capacity, Host, Job, LogRequest, Replica, Space, Storage, StorageDone, StorageJob,
@@ -46,40 +54,39 @@ const LASTING_FULL_AGE: Duration = Duration::from_secs(10);
 /// Interval between two measurements of the free disk space while there are no writes.
 const MEASURE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The log may exceed its normal size by this factor while a member lags, or installs a snapshot.
-const LAGGING_FACTOR: u64 = 8;
+/// The start of a measurement of the disks.
+#[derive(Clone, Copy, Debug)]
+struct Measurement {
+    /// The last entry of the log at that time.
+    last_index: Index,
+    started_at: Duration,
+}
 
-/// After the transfer of a snapshot, the log may grow to this many times its size.
-const INSTALL_GROWTH: u64 = 2;
-
-/// The state of the maintenance tasks.
+/// The state of the maintenance tasks. All times are those of the monotonic clock of the replica.
 #[derive(Debug)]
 pub(crate) struct Maintenance<S: Storage> {
     engine: Arc<S::Engine>,
+    /// The result of the last measurement.
     space: Space,
     is_measuring: bool,
-    /// The last log entry at the last measurement of the disks, and the time of the measurement.
-    measured: Option<(Index, Duration)>,
+    last_measurement: Option<Measurement>,
     /// Whether a put was refused because of a full disk since the last measurement.
     pub(crate) put_was_refused: bool,
     full_since: Option<Duration>,
     /// Whether the disk stays full until a margin beyond the reserve is free.
     needs_margin: bool,
     auto_compaction: AutoCompaction,
-    /// Changes that did not fit on the disk.
-    unwritten: Option<remex_state::FrozenBuffer<S::Engine>>,
+    /// The buffer of a flush that did not fit on the disk, until the next attempt takes it.
+    unwritten: Option<FrozenBuffer<S::Engine>>,
     /// Whether the disk had no space for the last flush.
     flush_has_failed: bool,
     /// The time when the last flush started.
     flushed_at: Duration,
-    /// Whether a flush was requested.
+    /// Whether the next flush starts as soon as possible, however small the buffer is.
     pub(crate) flush_is_wanted: bool,
     /// Size of the log on disk, in bytes.
     pub(crate) log_bytes: u64,
-    /// Size up to which the log is kept for members that fetch a snapshot, in bytes.
-    held_bytes_max: u64,
-    /// The last [`LogRequest::Keep`]: the entry after which the log is kept, and its minimum size.
-    kept: Option<(Index, u64)>,
+    pub(crate) retention: LogRetention,
 }
 
 impl<S: Storage> Maintenance<S> {
@@ -89,7 +96,7 @@ impl<S: Storage> Maintenance<S> {
             // Until the first measurement, the log keeps its entries.
             space: Space { available_bytes: u64::MAX, ..Space::default() },
             is_measuring: false,
-            measured: None,
+            last_measurement: None,
             put_was_refused: false,
             full_since: None,
             needs_margin: false,
@@ -99,24 +106,31 @@ impl<S: Storage> Maintenance<S> {
             flushed_at: now,
             flush_is_wanted: false,
             log_bytes: 0,
-            held_bytes_max: 0,
-            kept: None,
+            retention: LogRetention::default(),
         }
     }
 
     /// Stores a measurement of the disks.
     fn measured(&mut self, disks: &[Capacity], now: Duration) {
         self.is_measuring = false;
+        // Without a margin, a node near the limit would alternate between refusing and accepting puts.
+        let put_was_refused = std::mem::take(&mut self.put_was_refused);
+        if put_was_refused || self.has_been_full_for(LASTING_FULL_AGE, now) {
+            self.needs_margin = true;
+        }
         let used_bytes = self.log_bytes + self.engine.disk_bytes();
-        self.needs_margin |= std::mem::take(&mut self.put_was_refused)
-            || self.full_since.is_some_and(|since| now - since >= LASTING_FULL_AGE);
         self.space = measure(disks, RESERVE_BYTES, used_bytes, self.needs_margin);
-        self.needs_margin &= self.space.disk.full;
-        self.full_since = match self.space.disk.full {
-            true => Some(self.full_since.unwrap_or(now)),
-            false => None,
-        };
-        self.space.drops_history = self.full_since.is_some_and(|since| now - since >= FULL_AGE);
+        if self.space.disk.full {
+            self.full_since.get_or_insert(now);
+        } else {
+            self.full_since = None;
+            self.needs_margin = false;
+        }
+        self.space.drops_history = self.has_been_full_for(FULL_AGE, now);
+    }
+
+    fn has_been_full_for(&self, duration: Duration, now: Duration) -> bool {
+        self.full_since.is_some_and(|since| now - since >= duration)
     }
 }
 
@@ -135,6 +149,7 @@ impl<S: Storage, R> Replica<S, R> {
     /// flushes. Otherwise the replica would soon be [blocked](Self::is_blocked) for all clients.
     pub fn write_pause(&self) -> Duration {
         let Maintenance { flush_has_failed, flushed_at, .. } = self.maintenance;
+        // A pause helps only if a flush will free memory soon.
         if flush_has_failed || self.now - flushed_at > FLUSH_TIME_MAX {
             return Duration::ZERO;
         }
@@ -145,32 +160,45 @@ impl<S: Storage, R> Replica<S, R> {
     pub(crate) fn maintain(&mut self, host: &mut impl Host<S, R>) {
         if self.measurement_is_due() {
             self.maintenance.is_measuring = true;
-            self.maintenance.measured = Some((self.core.last_index(), self.now));
+            let measurement =
+                Measurement { last_index: self.core.last_index(), started_at: self.now };
+            self.maintenance.last_measurement = Some(measurement);
             host.start(Job::Storage(StorageJob::Measure));
         }
         self.compact_automatically();
         self.flush_if_due(host);
-        self.keep_log(host);
+        self.retain_log(host);
     }
 
+    /// Locks the state, which the replica shares with the threads that serve reads.
+    pub(crate) fn read_state(&self) -> RwLockReadGuard<'_, State<S::Engine>> {
+        self.state.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Lets the history end at the revision that the options for auto-compaction select, if the node has any.
     fn compact_automatically(&mut self) {
-        let (options, revision) = {
-            let state = self.state.read().unwrap_or_else(PoisonError::into_inner);
-            (state.space_options(), state.revision())
-        };
+        let state = self.read_state();
+        let options = state.space_options();
+        let revision = state.revision();
+        drop(state);
         if let Some(aged) = self.maintenance.auto_compaction.advance(revision, self.now, options) {
             self.state.write().unwrap_or_else(PoisonError::into_inner).compact_automatically(aged);
         }
     }
 
-    /// Returns whether the free disk space must be measured. An idle node measures it once per
-    /// [`MEASURE_INTERVAL`].
     fn measurement_is_due(&self) -> bool {
-        let Maintenance { space, is_measuring, measured, put_was_refused, .. } = self.maintenance;
-        let is_idle = measured.is_some_and(|(last, at)| {
-            last == self.core.last_index() && self.now - at < MEASURE_INTERVAL
-        });
-        !is_measuring && (!is_idle || put_was_refused || space.disk.full)
+        let Maintenance { space, is_measuring, last_measurement, put_was_refused, .. } =
+            self.maintenance;
+        if is_measuring {
+            return false;
+        }
+        // Clients wait for space, so the node must notice at once when some is free.
+        if put_was_refused || space.disk.full {
+            return true;
+        }
+        let Some(last) = last_measurement else { return true };
+        // Other programs can fill the disk too, so even an idle node measures it now and then.
+        last.last_index != self.core.last_index() || self.now - last.started_at >= MEASURE_INTERVAL
     }
 
     /// Starts a flush if it is due.
@@ -183,50 +211,63 @@ impl<S: Storage, R> Replica<S, R> {
     fn flush_is_due(&self, host: &impl Host<S, R>) -> bool {
         let Maintenance { space, flushed_at, flush_is_wanted, .. } = self.maintenance;
         let age = self.now - flushed_at;
+        // The last flush has found no space, and is repeated after a pause.
         if self.maintenance.unwritten.is_some() {
             return age >= FULL_AGE && !host.has_bug(Bug::FlushNotRepeated);
         }
-        let state = self.state.read().unwrap_or_else(PoisonError::into_inner);
+        let state = self.read_state();
         if state.is_flushing() {
             return false;
         }
-        flush_is_wanted
-            || state.has_urgent_changes()
-            || (state.should_flush() && self.has_flush_slot())
-            || state.must_flush()
-            || (age >= FLUSH_AGE && state.buffer_bytes() >= FLUSH_BYTES_MIN)
-            || (age >= FLUSH_AGE && state.has_many_unflushed_deletes())
-            || age >= FLUSH_AGE_MAX
-            || (space.drops_history
-                && age >= FULL_AGE
-                && state.oldest_revision() < state.revision())
+        if flush_is_wanted || state.has_urgent_changes() {
+            return true;
+        }
+        // A full buffer waits for the slot of this node, unless it has grown far beyond its size.
+        if state.must_flush() || (state.should_flush() && self.has_flush_slot()) {
+            return true;
+        }
+        if age >= FLUSH_AGE_MAX {
+            return true;
+        }
+        if age >= FLUSH_AGE
+            && (state.buffer_bytes() >= FLUSH_BYTES_MIN || state.has_many_unflushed_deletes())
+        {
+            return true;
+        }
+        // On a full disk, a flush frees space as long as there is history to drop.
+        space.drops_history && age >= FULL_AGE && state.oldest_revision() < state.revision()
     }
 
+    /// Returns whether it is the turn of this node: see [`FLUSH_SLOT_MS`]. The slots follow the wall clock, so the voters
+    /// need no messages to agree on them. A learner has no slot.
     fn has_flush_slot(&self) -> bool {
         let voters: Vec<NodeId> = self.core.membership().voters().collect();
-        let slot = self.wall_ms / FLUSH_SLOT_MS % voters.len().max(1) as u64;
-        let own_slot = voters.iter().position(|&id| id == self.settings.node);
-        own_slot.is_some_and(|own_slot| own_slot as u64 == slot)
+        let Some(own_slot) = voters.iter().position(|&id| id == self.settings.node) else {
+            return false;
+        };
+        let current_slot = self.wall_ms / FLUSH_SLOT_MS % voters.len() as u64;
+        own_slot as u64 == current_slot
     }
 
-    /// Starts to write the changes in memory to the engine. While the disk is full, history is
-    /// dropped, so that deleting keys frees space at once. This affects only the history of this
-    /// node.
+    /// Starts to write the changes in memory to the engine, or repeats a failed flush.
     fn flush(&mut self, host: &mut impl Host<S, R>) {
         let maintenance = &mut self.maintenance;
-        let frozen = {
-            let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
-            // Changes since the failed flush are in a newer buffer, so another flush is necessary.
-            (maintenance.flushed_at, maintenance.flush_is_wanted) =
-                (self.now, maintenance.unwritten.is_some());
-            if maintenance.space.drops_history || host.has_bug(Bug::HistoryDropped) {
-                state.drop_history();
-                if let Some(frozen) = &mut maintenance.unwritten {
-                    frozen.drop_history();
-                }
+        maintenance.flushed_at = self.now;
+        // The changes since a failed flush are in a newer buffer, so another flush must follow its repetition.
+        maintenance.flush_is_wanted = maintenance.unwritten.is_some();
+
+        let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
+        // This affects only the history of this node.
+        if maintenance.space.drops_history || host.has_bug(Bug::HistoryDropped) {
+            state.drop_history();
+            if let Some(frozen) = &mut maintenance.unwritten {
+                frozen.drop_history();
             }
-            maintenance.unwritten.take().or_else(|| state.freeze())
-        };
+        }
+        // The engine must get the buffers in their order, so that of a failed flush comes first.
+        let frozen = maintenance.unwritten.take().or_else(|| state.freeze());
+        drop(state);
+
         let Some(frozen) = frozen else { return };
         let engine = Arc::clone(&maintenance.engine);
         let unmerged_bytes_max = maintenance.space.unmerged_bytes_max;
@@ -250,7 +291,7 @@ impl<S: Storage, R> Replica<S, R> {
             StorageDone::SegmentMade(None) => {}
             // The disk was too full to delete the segment. The next [`LogRequest::Keep`] makes the
             // log return this job again.
-            StorageDone::SegmentRemoved(None) => self.maintenance.kept = None,
+            StorageDone::SegmentRemoved(None) => self.maintenance.retention.repeat_request(),
             StorageDone::NotFlushed(frozen) => {
                 let other = self.maintenance.unwritten.replace(frozen);
                 assert!(other.is_none(), "only one flush runs at a time");
@@ -258,80 +299,25 @@ impl<S: Storage, R> Replica<S, R> {
             }
             StorageDone::Flushed(frozen) => {
                 self.maintenance.flush_has_failed = false;
-                let flushed = {
-                    let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
-                    let flushed = state.finish_flush(frozen);
-                    self.buffer_bytes = state.buffer_bytes();
-                    flushed
-                };
+                let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
+                let flushed = state.finish_flush(frozen);
+                self.buffer_bytes = state.buffer_bytes();
+                drop(state);
+                // Freeing a large buffer takes long, so the thread of the replica leaves it to a job.
                 host.start(Job::Storage(StorageJob::FreeMemory(flushed)));
             }
         }
     }
 
-    /// Tells the log which entries it must keep: those that the engine does not contain yet, those
-    /// that other members need, and some more. Entries for other members never take more than half
-    /// of the space that is available for puts.
-    fn keep_log(&mut self, host: &mut impl Host<S, R>) {
-        let (durable, applied) = {
-            let state = self.state.read().unwrap_or_else(PoisonError::into_inner);
-            (state.durable(), state.applied())
-        };
-        let (space, log_bytes) = (self.maintenance.space, self.maintenance.log_bytes);
-        let needed_after = match space.disk.full || space.available_bytes < log_bytes {
-            true => None,
-            false => self.log_needed_after(host),
-        };
-        let after = needed_after.map_or(durable, |needed| needed.min(durable));
-        let after = if host.has_bug(Bug::TrimmedTooFar) { applied } else { after };
-        let keep = (after, if space.disk.full { 0 } else { self.settings.log_keep_bytes });
-        if self.maintenance.kept.replace(keep) != Some(keep) {
-            host.start(Job::Log(LogRequest::Keep { after: keep.0, bytes: keep.1 }));
-        }
-    }
-
-    /// Returns the entry after which other members need the log. A member that fetches a snapshot
-    /// needs the entries after it, however long the transfer takes. A lagging member needs all
-    /// entries after its last known log position. If the log would become too long, the member
-    /// fetches a snapshot.
-    fn log_needed_after(&mut self, host: &mut impl Host<S, R>) -> Option<Index> {
-        let (keep_bytes, log_bytes) = (self.settings.log_keep_bytes, self.maintenance.log_bytes);
-        let needed = host.log_needed().filter(|_| !host.has_bug(Bug::SnapshotOutrun));
-        let held_bytes_max = &mut self.maintenance.held_bytes_max;
-        let held_bytes_min = LAGGING_FACTOR * (keep_bytes + self.settings.segment_bytes);
-        *held_bytes_max = held_bytes_min.max(match needed {
-            Some(needed) if needed.is_transferring => INSTALL_GROWTH * log_bytes,
-            Some(_) => *held_bytes_max,
-            None => 0,
-        });
-        let fetching = needed.filter(|_| log_bytes <= *held_bytes_max).map(|needed| needed.after);
-        let before_log = Index(self.log_first_index.get().saturating_sub(1));
-        let lagging = host.marks().lowest_from(before_log).filter(|after| {
-            let bytes = self.log_bytes_after(*after, before_log);
-            bytes <= LAGGING_FACTOR * keep_bytes && !host.has_bug(Bug::LaggingForgotten)
-        });
-        fetching.into_iter().chain(lagging).min()
-    }
-
-    /// Estimates the size of the log entries after `after`. The log begins after `before_log`. This
-    /// entry can be earlier than `after`, for example because the engine does not contain all entries
-    /// yet.
-    fn log_bytes_after(&self, after: Index, before_log: Index) -> u64 {
-        let entries_after =
-            |index: Index| u128::from(self.core.applied().get().saturating_sub(index.get()));
-        let log_bytes = u128::from(self.maintenance.log_bytes);
-        let bytes = log_bytes * entries_after(after) / entries_after(before_log).max(1);
-        u64::try_from(bytes).unwrap_or(u64::MAX)
-    }
-
-    /// Returns whether the engine includes this entry, or the disk is full. Otherwise starts a flush.
-    /// The log has all entries, so the flush only makes the next start faster. On a full disk, a
-    /// flush can take long, and then fail and start again.
-    pub(crate) fn is_flushed(&mut self, last: Index, host: &mut impl Host<S, R>) -> bool {
-        let (durable, is_flushing) = {
-            let state = self.state.read().unwrap_or_else(PoisonError::into_inner);
-            (state.durable(), state.is_flushing())
-        };
+    /// Starts a flush for a replica that stops, unless the engine already includes the entry `last`. Returns whether the
+    /// replica may stop now.
+    pub(crate) fn flush_before_stop(&mut self, last: Index, host: &mut impl Host<S, R>) -> bool {
+        let state = self.read_state();
+        let durable = state.durable();
+        let is_flushing = state.is_flushing();
+        drop(state);
+        // The log has all entries, so the flush only makes the next start faster. The replica does not wait for it on a
+        // full disk, where it can take long, and then fail and start again.
         let Maintenance { flush_has_failed, space, .. } = self.maintenance;
         let is_full = (flush_has_failed || space.disk.full) && !host.has_bug(Bug::StopNeedsSpace);
         if durable >= last || is_full {
@@ -344,10 +330,11 @@ impl<S: Storage, R> Replica<S, R> {
     }
 }
 
-/// Returns the pause of a long write. The pause grows within the last third of the memory limit.
+/// Returns the pause of a long write. It begins at two thirds of the memory limit, and grows slowly at first.
 fn write_pause(buffer_bytes: usize, buffer_bytes_max: usize) -> Duration {
     let used_share = buffer_bytes as f64 / buffer_bytes_max.max(1) as f64;
-    WRITE_PAUSE_MAX.mul_f64((3.0 * used_share - 2.0).clamp(0.0, 1.0).powi(3))
+    let share_of_last_third = (3.0 * used_share - 2.0).clamp(0.0, 1.0);
+    WRITE_PAUSE_MAX.mul_f64(share_of_last_third.powi(3))
 }
 
 #[cfg(test)]

@@ -1,8 +1,13 @@
 //! Recovers the state and the log of a replica after a start.
 //!
-//! The engine contains the state up to some entry, and the log contains the entries after it. If a
-//! fetched snapshot exists, it replaces the engine first. After a crash during recovery, the next
-//! start repeats the steps.
+//! The engine contains the state up to some entry, and the log contains the entries after it. Recovery has two halves:
+//!
+//! 1. [`Recovery::open`] replaces the engine by a fetched snapshot, if there is one. Then it opens the state and the log.
+//! 2. [`Recovery::finish`] checks that the log continues the state, and reads the entries that the replica must apply again.
+//!
+//! A log that does not reach the state is either older than a snapshot, which is normal, or has lost synced data, which needs
+//! a repair. Only the file of the snapshot tells these cases apart. So it is removed last, and after a crash during recovery,
+//! the next start repeats all steps.
 
 use std::sync::Arc;
 
@@ -133,7 +138,7 @@ impl RecoveryError {
             | Self::Removed
             | Self::Write(_) => return None,
         };
-        is_damaged.then_some(part)
+        if is_damaged { Some(part) } else { None }
     }
 
     /// Returns the [`Ending`] that has the same consequences as this error: damaged data or the
@@ -142,8 +147,9 @@ impl RecoveryError {
         if matches!(self, Self::Removed) {
             return Some(Ending::Removed(self.to_string()));
         }
+        let part = self.damaged()?;
         let detail = format!("{place}: {self}");
-        self.damaged().map(|part| Ending::Damaged(Damage { part, detail }))
+        Some(Ending::Damaged(Damage { part, detail }))
     }
 
     /// Returns whether the disk is full. No data is lost then, and the next attempt continues.
@@ -153,7 +159,13 @@ impl RecoveryError {
             Self::Engine(error) => error.is_full(),
             Self::Log(error) => matches!(error, remex_log::OpenError::Full { .. }),
             Self::Write(error) => matches!(error, LogError::Full(_)),
-            _ => false,
+            Self::OtherCluster(_)
+            | Self::Directory(_)
+            | Self::Removed
+            | Self::LogGone
+            | Self::Gap { .. }
+            | Self::EndLost { .. }
+            | Self::Read(_) => false,
         }
     }
 }
@@ -180,18 +192,22 @@ impl LogFit {
         state: &State<E>,
         is_replaced: bool,
     ) -> Result<Self, RecoveryError> {
-        let (applied, term) = (state.applied(), state.applied_term());
+        let applied = state.applied();
+        let term = state.applied_term();
+        // Entries with the same index and term are equal, and so are all before them (Raft §5.3).
         if log.term(applied.get()) == Some(term.get()) {
             return Ok(Self::Continues);
         }
-        let (first, last) = (Index(log.first_index()), Index(log.last_index()));
+        // The log deletes only entries that the engine has, so here the engine has lost data.
+        let first = Index(log.first_index());
         if applied.get() + 1 < first.get() {
             return Err(RecoveryError::Gap { first, applied });
         }
-        match is_replaced {
-            true => Ok(Self::Superseded),
-            false => Err(RecoveryError::EndLost { last, applied, term }),
+        if is_replaced {
+            return Ok(Self::Superseded);
         }
+        // Only synced entries are applied, so here the log has lost data.
+        Err(RecoveryError::EndLost { last: Index(log.last_index()), applied, term })
     }
 }
 
@@ -203,6 +219,7 @@ impl<S: Storage> Recovery<S> {
     pub fn open(storage: &S, options: RecoveryOptions) -> Result<Self, RecoveryError> {
         let RecoveryOptions { cluster, founded, has_log, state, log } = options;
         if !has_log {
+            // Whatever is on the disk does not belong to this node id, and must not become its state or its votes.
             storage.quarantine().map_err(RecoveryError::Directory)?;
         }
         let installation = install(storage, cluster)?;
@@ -232,9 +249,11 @@ impl<S: Storage> Recovery<S> {
     /// Returns an error if synced data is missing, or the disk fails.
     pub fn finish(&mut self, storage: &S) -> Result<InitialState, RecoveryError> {
         if self.log_fit()? == LogFit::Superseded {
-            let (applied, term) = (self.state.applied(), self.state.applied_term());
+            let applied = self.state.applied();
+            let term = self.state.applied_term();
             empty_log(&mut self.log, applied, term).map_err(RecoveryError::Write)?;
         }
+        // The log fits the state now, so the next start no longer needs the snapshot to explain a difference.
         if matches!(self.installation, Installation::Done(_) | Installation::Superseded(_)) {
             remove_snapshot(storage)?;
         }
@@ -249,6 +268,7 @@ pub(crate) fn open_log<S: Storage>(
     has_log: bool,
 ) -> Result<(Log<S::Disk>, remex_log::RecoverySummary), RecoveryError> {
     let disk = storage.log().map_err(RecoveryError::Directory)?;
+    // `Log::open` would create an empty log, and the node could then vote twice in a term.
     if has_log && disk.list().map_err(RecoveryError::Directory)?.is_empty() {
         return Err(RecoveryError::LogGone);
     }
@@ -262,31 +282,36 @@ fn cannot_open(error: EngineError) -> RecoveryError {
 /// Replaces the engine by the fetched snapshot. The snapshot is removed later, after the log has
 /// been adapted to it.
 fn install<S: Storage>(storage: &S, cluster: ClusterId) -> Result<Installation, RecoveryError> {
-    let Some(snapshot) =
-        storage.snapshot().map_err(|error| RecoveryError::Snapshot(error.into()))?
-    else {
-        return Ok(Installation::None);
+    let snapshot = storage.snapshot().map_err(|error| RecoveryError::Snapshot(error.into()))?;
+    let Some(snapshot) = snapshot else { return Ok(Installation::None) };
+    let reader = match snapshot::Reader::new(snapshot) {
+        Ok(reader) => reader,
+        Err(error) => return discard_if_damaged(storage, error),
     };
-    let installed = snapshot::Reader::new(snapshot).and_then(|reader| {
-        let header = reader.header().clone();
-        if header.cluster == cluster && !engine_is_ahead(storage, header.index) {
-            storage.replace_engine(reader)?;
-            return Ok((header, true));
-        }
-        Ok((header, false))
-    });
-    match installed {
-        Ok((header, _)) if header.cluster != cluster => {
-            Err(RecoveryError::OtherCluster(header.cluster))
-        }
-        Ok((header, true)) => Ok(Installation::Done(Box::new(header))),
-        Ok((header, false)) => Ok(Installation::Superseded(header.index)),
-        Err(error) if error.is_damage() => {
-            remove_snapshot(storage)?;
-            Ok(Installation::Damaged(error))
-        }
-        Err(error) => Err(RecoveryError::Snapshot(error)),
+    let header = reader.header().clone();
+    if header.cluster != cluster {
+        return Err(RecoveryError::OtherCluster(header.cluster));
     }
+    if engine_is_ahead(storage, header.index) {
+        return Ok(Installation::Superseded(header.index));
+    }
+    match storage.replace_engine(reader) {
+        Ok(()) => Ok(Installation::Done(Box::new(header))),
+        Err(error) => discard_if_damaged(storage, error),
+    }
+}
+
+/// Handles a failed installation. A damaged snapshot would fail every start, so it is removed. After other errors, such as
+/// a full disk, it stays for the next attempt.
+fn discard_if_damaged<S: Storage>(
+    storage: &S,
+    error: snapshot::SnapshotError,
+) -> Result<Installation, RecoveryError> {
+    if !error.is_damage() {
+        return Err(RecoveryError::Snapshot(error));
+    }
+    remove_snapshot(storage)?;
+    Ok(Installation::Damaged(error))
 }
 
 fn remove_snapshot<S: Storage>(storage: &S) -> Result<(), RecoveryError> {
@@ -328,37 +353,47 @@ fn initial_core_state<D: Disk, E: Engine>(
 }
 
 /// Removes all entries of a log, and makes it continue after `applied`, an entry of the term
-/// `term`. The state on disk includes all entries up to this one. The vote stays.
+/// `term`. The state on disk must include all entries up to this one.
 ///
 /// # Errors
 /// Returns an error if the log cannot be written.
 pub fn empty_log<D: Disk>(log: &mut Log<D>, applied: Index, term: Term) -> Result<(), LogError> {
     let known = log.hard_state();
     let mut hard_state = remex_log::HardState { commit: applied.get(), ..known };
+    // A vote stays valid for its term. The node cannot have voted in a term that it has not known.
     if term.get() > known.term {
-        (hard_state.term, hard_state.vote) = (term.get(), 0);
+        hard_state.term = term.get();
+        hard_state.vote = 0;
     }
     log.start_after(Some(hard_state), Position { index: applied.get(), term: term.get() })?;
     log.sync()
 }
 
 /// Returns the first index and the term of each run of entries with the same term. The first run
-/// includes the entry before the log. Terms never decrease, so a binary search finds the end of
-/// each run.
+/// includes the entry before the log, whose term a leader needs to send the first entry.
 fn runs_of_terms<D: Disk>(log: &Log<D>) -> Vec<(Index, Term)> {
-    let term = |index: u64| log.term(index).unwrap_or_default();
-    let last = log.last_index();
-    let mut next = (log.first_index() - 1).max(1);
     let mut runs = Vec::new();
-    while next <= last {
-        let current = term(next);
-        runs.push((Index(next), Term(current)));
-        let (mut inside, mut after) = (next, last + 1);
-        while after - inside > 1 {
-            let middle = inside + (after - inside) / 2;
-            if term(middle) == current { inside = middle } else { after = middle }
-        }
-        next = after;
+    let mut start = (log.first_index() - 1).max(1);
+    while start <= log.last_index() {
+        let term = log.term(start).unwrap_or_default();
+        runs.push((Index(start), Term(term)));
+        start = end_of_run(log, start, term);
     }
     runs
+}
+
+/// Returns the index after the last entry of `term`, which is the term of the entry `start`. Terms never decrease along the
+/// log, so a binary search finds it.
+fn end_of_run<D: Disk>(log: &Log<D>, start: u64, term: u64) -> u64 {
+    let mut inside = start;
+    let mut after = log.last_index() + 1;
+    while after - inside > 1 {
+        let middle = inside + (after - inside) / 2;
+        if log.term(middle).unwrap_or_default() == term {
+            inside = middle;
+        } else {
+            after = middle;
+        }
+    }
+    after
 }

@@ -210,7 +210,7 @@ impl<S: Storage, R> Replica<S, R> {
             self.tick(host)?;
         }
         if let Some(last) = self.stops_after
-            && self.is_flushed(last, host)
+            && self.flush_before_stop(last, host)
         {
             return Err(Ending::Stopped);
         }

@@ -1,4 +1,17 @@
 //! Carries out the work that the Raft library returns as `Ready`.
+//!
+//! The library does no I/O. It collects what must happen in a numbered `Ready`: messages to send, committed entries to apply,
+//! and entries and a *hard state* (term, vote and commit index) to write. This module turns each into [`Effect`]s, and does
+//! not wait for the disk: the host reports a finished write later, by the number of its `Ready`.
+//!
+//! What may happen before that write is synced?
+//!
+//! - A leader sends its entries at once, so that all disks sync at the same time (Raft thesis §10.2.1).
+//! - A vote or an acknowledgement is a promise that must survive a crash. Such messages are *held* until the write of their
+//!   `Ready`, and all earlier writes, are synced.
+//! - Committed entries are applied at once, because the library returns only those that this node has synced. The exception
+//!   is the entry that *leaves* a joint membership: it waits until its commit index is synced, and so do all later entries.
+//!   The module `membership` explains why.
 
 use raft::Ready;
 use raft::eraftpb::{self, MessageType};
@@ -12,7 +25,7 @@ use crate::{Effect, Entry, EntryKind, FetchId, HardState, Message, RaftMessage};
 /// Limit for one request for older entries, in bytes.
 const FETCH_BYTES: usize = 1024 * 1024;
 
-/// A longer message has a single large entry.
+/// A message with more data than this consists of a single large entry.
 const LARGE_ENTRY_BYTES: usize = 1024 * 1024;
 
 /// Limit for the large entries that a follower has not acknowledged. They fit into the queue of its connection.
@@ -27,35 +40,37 @@ impl Core {
             self.note_leadership(effects);
         }
         self.request_entries(effects);
-        let ready = self.reads.take_ready(self.applied);
-        if !ready.is_empty() {
-            effects.push(Effect::ReadReady { sequences: ready });
+        // This comes last, because the entries that were just applied may be those for which reads wait.
+        let sequences = self.reads.take_ready(self.applied);
+        if !sequences.is_empty() {
+            effects.push(Effect::ReadReady { sequences });
         }
     }
 
-    /// Carries out one `Ready`: first the messages of a leader, then committed entries, then
-    /// writes. The Raft library returns committed entries only after they are synced, so they
-    /// are applied without waiting. Only an entry that leaves a joint membership, and all later
-    /// entries, wait until its commit index is synced.
+    /// Carries out one `Ready`: first the messages of a leader, then committed entries, then the write.
     fn carry_out_ready(&mut self, mut ready: Ready, effects: &mut Vec<Effect>) {
+        let number = ready.number();
+        // Only a leader has messages that need not wait for the write.
         let mut messages = ready.take_messages();
         let leave_position = self.position_of_leave(ready.committed_entries());
-        if !self.leads_unsynced_term(&ready)
-            && leave_position.is_none()
-            && self.pending_leave.entries.is_empty()
-        {
+        // These messages contain the commit index. A removed member exits when it sees that the joint membership has ended,
+        // so it must not learn that before this node has synced it.
+        let waits_for_leave = leave_position.is_some() || !self.pending_leave.entries.is_empty();
+        if !waits_for_leave && !self.leads_unsynced_term(&ready) {
             for message in std::mem::take(&mut messages) {
                 self.send_raft(message, effects);
             }
         }
+        // A read state reports that a quorum has confirmed a round of reads. Its context is the number of the round.
         for state in ready.take_read_states() {
             if let Ok(context) = <[u8; 8]>::try_from(state.request_ctx.as_slice()) {
                 self.confirm_reads(u64::from_le_bytes(context), Index(state.index), effects);
             }
         }
-        let number = ready.number();
         let committed = ready.take_committed_entries();
         self.apply_or_hold(committed, leave_position, number, effects);
+
+        // The library asks for no sync if only the commit index has changed, but the entry that leaves needs one.
         let must_sync = ready.must_sync() || leave_position.is_some();
         let entries = ready.take_entries();
         messages.extend(ready.take_persisted_messages());
@@ -64,6 +79,7 @@ impl Core {
             entries.first().is_none_or(|first| first.index > self.latest_hard_state.commit),
             "a committed entry is never replaced"
         );
+        // The library may read the new entries from its store in memory before they are on disk.
         self.raft.mut_store().append(&entries);
         self.raft.advance_append_async(ready);
         let hard_state = self.note_hard_state(hard_state, number, must_sync);
@@ -74,16 +90,18 @@ impl Core {
             effects.push(Effect::Persist { number, hard_state, entries });
         }
         self.hold_messages(HeldMessages { number, written: must_sync, since: self.now, messages });
+        // No write has ended here, so this sends the messages only if they wait for none.
         self.release_messages(0, effects);
     }
 
-    /// Stores messages until all earlier writes are synced. The leader repeats its messages while
-    /// the disk of this node hangs, so equal responses are stored only once.
+    /// Stores messages until their own write and all earlier ones are synced.
     fn hold_messages(&mut self, mut held: HeldMessages) {
         assert!(
             self.held.back().is_none_or(|last| last.number < held.number),
             "messages wait in the order of their writes"
         );
+        // While the disk of this node hangs, the leader repeats its messages, and each causes a response without a write.
+        // Merging these, and storing equal responses once, keeps the queue from growing.
         if !held.written
             && let Some(mut last) = self.held.pop_back_if(|last| !last.written)
         {
@@ -94,10 +112,11 @@ impl Core {
         self.held.push_back(held);
     }
 
-    /// Sends the messages that wait for writes up to `synced`.
+    /// Sends the held messages in their order, up to the first ones that wait for a later write than `synced`.
     fn release_messages(&mut self, synced: u64, effects: &mut Vec<Effect>) {
         let is_due = |held: &mut HeldMessages| !held.written || held.number <= synced;
         while let Some(held) = self.held.pop_front_if(is_due) {
+            // From now on, the entries of this write count for the quorum, and can be applied.
             self.raft.on_persist_ready(held.number);
             for message in held.messages {
                 self.send_raft(message, effects);
@@ -110,14 +129,22 @@ impl Core {
     /// could become the leader of the same term again, and create other entries than those it had
     /// sent to learners.
     fn leads_unsynced_term(&self, ready: &Ready) -> bool {
+        self.has_unsynced_vote() || ready.hs().is_some_and(|state| self.changes_vote(state))
+    }
+
+    /// Returns whether a write with a new term or vote is in progress.
+    fn has_unsynced_vote(&self) -> bool {
+        self.unsynced_vote != 0
+    }
+
+    /// Returns whether a hard state has another term or vote than the last written one.
+    fn changes_vote(&self, state: &eraftpb::HardState) -> bool {
         let written = &self.written_hard_state;
-        let votes =
-            |state: &eraftpb::HardState| (state.term, state.vote) != (written.term, written.vote);
-        self.unsynced_vote != 0 || ready.hs().is_some_and(votes)
+        state.term != written.term || state.vote != written.vote
     }
 
     /// Stores the latest hard state, and returns it if it must be written now. A new commit index
-    /// alone causes no write, because it may be too low after a crash.
+    /// alone causes no write: if it is too low after a crash, the node learns it from the leader again.
     fn note_hard_state(
         &mut self,
         changed: Option<eraftpb::HardState>,
@@ -130,8 +157,7 @@ impl Core {
                 state.commit <= self.last_index().get(),
                 "only entries of the log are committed"
             );
-            let written = &self.written_hard_state;
-            if must_sync && (state.term, state.vote) != (written.term, written.vote) {
+            if must_sync && self.changes_vote(&state) {
                 self.unsynced_vote = number;
             }
             self.latest_hard_state = state;
@@ -150,13 +176,15 @@ impl Core {
         messages: &mut Vec<eraftpb::Message>,
         effects: &mut Vec<Effect>,
     ) {
+        if self.has_unsynced_vote() {
+            // The term itself is not synced yet.
+            return;
+        }
         let is_response = |message: &mut eraftpb::Message| {
             message.get_msg_type() == MessageType::MsgHeartbeatResponse
         };
-        if self.unsynced_vote == 0 {
-            for message in messages.extract_if(.., is_response) {
-                self.send_raft(message, effects);
-            }
+        for message in messages.extract_if(.., is_response) {
+            self.send_raft(message, effects);
         }
     }
 
@@ -173,7 +201,7 @@ impl Core {
     }
 
     /// Returns the position of the entry that leaves a joint membership. Ignores entries that were
-    /// known to be committed when this run started.
+    /// known to be committed when this run started, because their commit index came from the disk.
     fn position_of_leave(&self, committed: &[eraftpb::Entry]) -> Option<usize> {
         committed.iter().position(|entry| {
             entry.index > self.pending_leave.initial_commit && is_leave_entry(entry)
@@ -190,6 +218,7 @@ impl Core {
         effects: &mut Vec<Effect>,
     ) {
         if !self.pending_leave.entries.is_empty() {
+            // Entries are applied in order, so none may pass those that already wait.
             self.pending_leave.entries.append(&mut committed);
         } else if let Some(at) = leave_position {
             self.pending_leave.entries = committed.split_off(at);
@@ -218,8 +247,9 @@ impl Core {
         self.raft.raft.adjust_max_inflight_msgs(message.to, count_max);
     }
 
+    /// Passes committed entries to the state machine, and updates the proposals and the membership of the core.
     fn apply(&mut self, committed: Vec<eraftpb::Entry>, effects: &mut Vec<Effect>) {
-        let Some(last) = committed.last().map(|entry| entry.index) else { return };
+        let Some(&eraftpb::Entry { index: last, .. }) = committed.last() else { return };
         let log = &self.raft.raft.raft_log;
         assert_eq!(
             last,
@@ -238,6 +268,7 @@ impl Core {
         }
         let entries = committed.into_iter().map(Entry::from_raft).collect();
         effects.push(Effect::Apply { entries });
+        // The removal ends the replica, so it follows the entries.
         if removed {
             effects.push(Effect::Removed);
         }
@@ -254,14 +285,19 @@ impl Core {
         }
     }
 
-    /// Requests older entries that the Raft library needs for lagging followers. Several followers
-    /// can share one request.
+    /// Requests entries for lagging followers from the disk, because they are no longer in memory.
     fn request_entries(&mut self, effects: &mut Vec<Effect>) {
         for EntriesRequest { low, high, context } in self.raft.mut_store().take_requests() {
-            let (fetch, from, to) = (FetchId(low), Index(low), Index(high));
+            // Followers that need the same first entry share one read. A context tells the library which one waits.
+            let fetch = FetchId(low);
             let contexts = self.fetches.entry(fetch).or_default();
             if contexts.is_empty() {
-                effects.push(Effect::Fetch { fetch, from, to, bytes_max: FETCH_BYTES });
+                effects.push(Effect::Fetch {
+                    fetch,
+                    from: Index(low),
+                    to: Index(high),
+                    bytes_max: FETCH_BYTES,
+                });
             }
             // While the disk hangs, the Raft library requests the same log entries again and again.
             // Requests beyond the number of members are ignored.

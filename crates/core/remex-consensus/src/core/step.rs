@@ -1,4 +1,15 @@
-//! Handles the events of the consensus core.
+//! Handles the events of the consensus core: ticks, messages of peers, and requests of this node's clients.
+//!
+//! Raft's own messages go to the Raft library. Two protocols on top of it let every node serve clients:
+//!
+//! - A follower *forwards* proposals to the leader, which appends them ([`crate::proposals`]).
+//! - A follower asks the leader which entry it must apply before a read ([`crate::reads`]).
+//!
+//! Their messages contain the run id of the follower. Its numbers begin again after a restart, so it could otherwise take a
+//! late response to its earlier run for a current one.
+//!
+//! An event only queues a proposal or a read. After all events of a call, [`Core::submit_proposals`] and
+//! [`Core::start_read_round`] take all that wait, so that they share one log entry and one round of heartbeats.
 
 use raft::StateRole;
 use raft::eraftpb::{self, MessageType};
@@ -7,9 +18,18 @@ use remex_model::{BatchBuilder, Index, NodeId, Term};
 
 use super::Core;
 use super::validation::Validation;
+use crate::proposals::Expired;
 use crate::reads::FollowerRead;
 use crate::received_forwards::ForwardOutcome;
 use crate::{Effect, Event, FetchId, Message, RaftMessage, Role};
+
+/// The content of a [`Message::Forward`].
+struct Forward {
+    run_id: u64,
+    batch: u64,
+    term: Term,
+    commands: Vec<EncodedProposal>,
+}
 
 impl Core {
     pub(super) fn handle_event(&mut self, event: Event, effects: &mut Vec<Effect>) {
@@ -34,6 +54,7 @@ impl Core {
         }
     }
 
+    /// Advances the clock of the core, and handles all timeouts.
     fn tick(&mut self, effects: &mut Vec<Effect>) {
         self.now += 1;
         self.active_peers.tick();
@@ -43,8 +64,8 @@ impl Core {
             self.promote_learner();
             self.transfer_from_hung_disk();
         }
-        for (sequence, sent) in self.proposals.tick(self.now) {
-            effects.push(Effect::ProposalExpired { sequence, sent });
+        for Expired { sequence, may_be_applied } in self.proposals.tick(self.now) {
+            effects.push(Effect::ProposalExpired { sequence, sent: may_be_applied });
         }
         for sequence in self.reads.expire(self.now) {
             effects.push(Effect::ReadExpired { sequence });
@@ -59,8 +80,8 @@ impl Core {
             return;
         }
         let Some(leader) = self.leadership.leader else { return };
-        let (term, retry_ticks) = (self.leadership.term, self.config.retry_ticks);
-        for forward in self.proposals.retries(term, self.now, retry_ticks) {
+        let retry_ticks = self.config.retry_ticks;
+        for forward in self.proposals.retries(self.leadership.term, self.now, retry_ticks) {
             self.send(leader, forward, effects);
         }
         if let Some(context) = self.reads.retry(self.now, retry_ticks) {
@@ -73,12 +94,10 @@ impl Core {
         match message {
             Message::Raft(message) => self.handle_raft_message(from, message, effects),
             Message::Forward { run_id, batch, term, commands } => {
-                self.handle_forward(from, (run_id, batch), term, commands, effects);
+                self.handle_forward(from, Forward { run_id, batch, term, commands }, effects);
             }
-            // Only the leader may refuse proposals. After a false refusal, this node would propose
-            // writes again that the leader has already appended.
             Message::ForwardRefused { run_id, batch } => {
-                if run_id == self.config.run_id && self.leadership.leader == Some(from) {
+                if self.is_response_of_leader(from, run_id) {
                     self.proposals.refuse_forward(batch);
                 }
             }
@@ -88,20 +107,26 @@ impl Core {
                 }
             }
             Message::ReadResponse { run_id, context, index } => {
-                if run_id == self.config.run_id && self.leadership.leader == Some(from) {
+                if self.is_response_of_leader(from, run_id) {
                     self.reads.confirm(context, index);
                 }
             }
         }
     }
 
+    /// Returns whether a response comes from the current leader, and belongs to this run. After a false refusal, this node
+    /// would propose writes again that the leader has already appended. After a false confirmation, it would read old data.
+    fn is_response_of_leader(&self, from: NodeId, run_id: u64) -> bool {
+        run_id == self.config.run_id && self.leadership.leader == Some(from)
+    }
+
     fn handle_raft_message(
         &mut self,
         from: NodeId,
-        message: RaftMessage,
+        RaftMessage(message): RaftMessage,
         effects: &mut Vec<Effect>,
     ) {
-        let message = message.0;
+        // `from` is the member at the other end of the connection. The library believes the ids in the message.
         if message.from != from.get() || message.to != self.id().get() {
             return;
         }
@@ -114,6 +139,7 @@ impl Core {
             }
         }
         self.active_peers.record_message(from);
+        // The modules `snapshot` and `membership` add to the library's handling of some messages.
         match message.get_msg_type() {
             MessageType::MsgSnapshot => self.handle_snapshot_offer(from, message, effects),
             MessageType::MsgHeartbeat => self.handle_heartbeat(message),
@@ -131,35 +157,34 @@ impl Core {
         drop(self.raft.step(message));
     }
 
-    /// Appends proposals from a follower to the log, if this node is the leader of `term` and has
+    /// Appends proposals from a follower to the log, if this node is the leader of their term and has
     /// not received the same message before.
-    fn handle_forward(
-        &mut self,
-        from: NodeId,
-        (run_id, batch): (u64, u64),
-        term: Term,
-        mut commands: Vec<EncodedProposal>,
-        effects: &mut Vec<Effect>,
-    ) {
-        // The core reads the role from the Raft library, because an earlier event of this call may
-        // have ended the leadership.
+    fn handle_forward(&mut self, from: NodeId, forward: Forward, effects: &mut Vec<Effect>) {
+        let Forward { run_id, batch, term, commands } = forward;
+        // A refusal would be wrong here, because this node may have appended an earlier copy of the message. The follower
+        // learns from the log of the next term whether its proposals were lost.
         if !self.is_leader() || self.raft.raft.term != term.get() {
             return;
         }
-        let outcome = self.received_forwards.outcome(term, run_id, batch).unwrap_or_else(|| {
-            // All nodes must be able to decode the entries of the log, so invalid commands are
-            // dropped here.
-            commands.retain(|proposed| Proposal::decode(proposed.command.clone()).is_ok());
-            let outcome = match self.append(&commands) {
-                true => ForwardOutcome::Appended,
-                false => ForwardOutcome::Refused,
-            };
-            self.received_forwards.store(run_id, batch, outcome);
-            outcome
-        });
+        // A copy of a message must get the same outcome as the original, on which the follower may already have acted.
+        let outcome = match self.received_forwards.outcome(term, run_id, batch) {
+            Some(earlier) => earlier,
+            None => {
+                let outcome = self.append_forwarded(commands);
+                self.received_forwards.store(run_id, batch, outcome);
+                outcome
+            }
+        };
+        // A success needs no response, because the follower finds its proposals in the log.
         if outcome == ForwardOutcome::Refused {
             self.send(from, Message::ForwardRefused { run_id, batch }, effects);
         }
+    }
+
+    fn append_forwarded(&mut self, mut commands: Vec<EncodedProposal>) -> ForwardOutcome {
+        // A committed entry that cannot be decoded would stop all nodes, so invalid commands are dropped here.
+        commands.retain(|proposed| Proposal::decode(proposed.command.clone()).is_ok());
+        if self.append(&commands) { ForwardOutcome::Appended } else { ForwardOutcome::Refused }
     }
 
     /// Appends the waiting proposals, or forwards them to the leader.
@@ -171,6 +196,7 @@ impl Core {
                 (Role::Leader, _) => {
                     let proposals = self.proposals.take_for_append(term, bytes_max);
                     if !self.append(&proposals) {
+                        // The leader is transferring its leadership, or has too many uncommitted entries.
                         self.proposals.return_to_waiting(&proposals);
                         return;
                     }
@@ -179,6 +205,7 @@ impl Core {
                     let forward = self.proposals.take_for_forward(term, self.now, bytes_max);
                     self.send(leader, forward, effects);
                 }
+                // The proposals wait until there is a leader, or until they time out.
                 (_, None) => return,
             }
         }
@@ -193,19 +220,19 @@ impl Core {
             // A new leader does not know the commit index of its predecessor before it has
             // committed an entry itself (Raft §8). Until then the Raft library would ignore the
             // read.
-            if self.raft.raft.commit_to_current_term()
-                && let Some(context) = self.reads.start_round(self.now)
-            {
-                self.raft.read_index(context.to_le_bytes().to_vec());
+            if !self.raft.raft.commit_to_current_term() {
+                return;
             }
-        } else if let Some(leader) = self.leadership.leader
-            && let Some(context) = self.reads.start_round(self.now)
-        {
+            let Some(context) = self.reads.start_round(self.now) else { return };
+            self.raft.read_index(context.to_le_bytes().to_vec());
+        } else if let Some(leader) = self.leadership.leader {
+            let Some(context) = self.reads.start_round(self.now) else { return };
             let run_id = self.config.run_id;
             self.send(leader, Message::ReadRequest { run_id, context }, effects);
         }
     }
 
+    /// Passes entries that were read from the disk to the Raft library, which sends them to lagging followers.
     fn handle_fetched(&mut self, fetch: FetchId, entries: &[crate::Entry]) {
         let Some(contexts) = self.fetches.remove(&fetch) else { return };
         if entries.is_empty() {
@@ -220,15 +247,15 @@ impl Core {
         }
     }
 
-    /// Handles the end of a read round: a quorum has responded to the heartbeats, or the leader to
-    /// the read request.
-    pub(super) fn confirm_reads(&mut self, context: u64, index: Index, effects: &mut Vec<Effect>) {
-        for remote in self.reads.confirm(context, index) {
-            let (run_id, context) = (remote.run_id, remote.context);
-            self.send(remote.peer, Message::ReadResponse { run_id, context, index }, effects);
+    /// Handles the end of a round of heartbeats on the leader, and responds to the followers whose reads it has confirmed.
+    pub(super) fn confirm_reads(&mut self, round: u64, index: Index, effects: &mut Vec<Effect>) {
+        for FollowerRead { peer, run_id, context } in self.reads.confirm(round, index) {
+            self.send(peer, Message::ReadResponse { run_id, context, index }, effects);
         }
     }
 
+    /// Asks the Raft library for the role. `self.leadership` follows it only after all events of a call, and an earlier
+    /// event may have ended the leadership.
     pub(super) fn is_leader(&self) -> bool {
         self.raft.raft.state == StateRole::Leader
     }

@@ -1,4 +1,13 @@
 //! The watch hub passes each applied change to the clients that watch its key.
+//!
+//! Writes must not wait for watchers, so the work has two halves with a bounded queue between them:
+//!
+//! 1. The driver only [publishes](Hub::publish) the changes of each entry to the queue.
+//! 2. Another task [distributes](Hub::distribute_next) them to the buffers of the subscriptions whose ranges match.
+//!
+//! A *live* watcher gets its changes from its buffer. The others read the stored history until they have caught up, and then
+//! [go live](Hub::go_live). So the hub may drop changes at any time: each batch names the revision that it follows, and after
+//! a gap all watchers return to the history.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -21,13 +30,18 @@ const CHANGE_BYTES: usize = 256;
 #[derive(Debug)]
 pub struct Hub<S> {
     pub(super) options: Options,
+    /// Lets watchers share one copy of a revision that is too large for their buffers.
     pub(super) large_revisions: Mutex<LargeRevisions>,
     queue: Mutex<Queue>,
     /// Whether changes were published since the last call of [`Hub::wake`].
     has_news: AtomicBool,
+    /// Wakes the task that distributes.
     published: S,
+    /// This lock is held during a distribution, so the driver never takes it. It uses the atomic values below.
     live: Mutex<Live<S>>,
+    /// A copy of [`Live::distributed`].
     distributed: AtomicU64,
+    /// The number of subscriptions.
     watchers: AtomicU64,
     /// Number of watchers that get the replaced records.
     watchers_with_previous: AtomicU64,
@@ -40,7 +54,7 @@ struct Queue {
     bytes: usize,
 }
 
-/// All changes between two revisions.
+/// All changes after one revision, up to and including another.
 #[derive(Debug)]
 struct Batch {
     after: Revision,
@@ -50,14 +64,17 @@ struct Batch {
 }
 
 impl Batch {
-    fn empty(revision: Revision) -> Self {
+    /// Returns a batch that leaves a gap up to this revision, so that all watchers read the history up to it.
+    fn gap_until(revision: Revision) -> Self {
         Self { after: revision, through: revision, changes: Vec::new(), bytes: 0 }
     }
 }
 
+/// The subscriptions, and how far the distribution has come.
 #[derive(Debug)]
 struct Live<S> {
     subscriptions: BTreeMap<u64, Arc<Subscription<S>>>,
+    /// Finds the subscriptions of a key. Those with the same range form a group.
     index: RangeIndex<Arc<Subscription<S>>>,
     next_id: u64,
     /// The subscriptions that wait until a revision is distributed.
@@ -110,30 +127,33 @@ impl<S: Signal> Hub<S> {
     /// The state must already contain the changes. A watcher subscribes before it reads the state, so no
     /// watcher misses a change.
     pub fn publish(&self, changes: &[Applied]) {
-        if self.watchers() > 0
-            && let (Some(first), Some(last)) = (changes.first(), changes.last())
-        {
-            debug_assert!(
-                changes.is_sorted_by_key(|change| change.revision),
-                "changes are published in the order of their revisions"
-            );
-            let (after, through) = (Revision(first.revision.get() - 1), last.revision);
-            let has_previous = self.watchers_with_previous.load(Ordering::Relaxed) > 0;
-            let queued = |change: &Applied| Applied {
-                key: change.key.clone(),
-                record: change.record.clone(),
-                previous: change.previous.as_ref().filter(|_| has_previous).cloned(),
-                ..*change
-            };
-            let changes: Vec<_> = changes.iter().map(queued).collect();
-            self.push(Batch { after, through, bytes: bytes(&changes), changes });
+        if self.watchers() == 0 {
+            return;
         }
+        let Some(first) = changes.first() else { return };
+        let last = changes.last().unwrap_or(first);
+        debug_assert!(
+            changes.is_sorted_by_key(|change| change.revision),
+            "changes are published in the order of their revisions"
+        );
+        let after = Revision(first.revision.get() - 1);
+        let through = last.revision;
+        // The replaced records would fill the queue for nothing if no watcher wants them.
+        let keeps_previous = self.watchers_with_previous.load(Ordering::Relaxed) > 0;
+        let queued = |change: &Applied| Applied {
+            key: change.key.clone(),
+            record: change.record.clone(),
+            previous: if keeps_previous { change.previous.clone() } else { None },
+            ..*change
+        };
+        let changes: Vec<_> = changes.iter().map(queued).collect();
+        self.push(Batch { after, through, bytes: memory_bytes(&changes), changes });
     }
 
     /// Makes all watchers read the stored history up to this revision, because another state has replaced the
     /// state of the node.
     pub fn restart(&self, revision: Revision) {
-        self.push(Batch::empty(revision));
+        self.push(Batch::gap_until(revision));
         self.wake();
     }
 
@@ -148,9 +168,9 @@ impl<S: Signal> Hub<S> {
     fn push(&self, mut batch: Batch) {
         let mut queue = lock(&self.queue);
         if queue.bytes + batch.bytes > self.options.queue_bytes_max {
-            // The queue is full. An empty batch makes all watchers read the stored history up to this
-            // revision.
-            (*queue, batch) = (Queue::default(), Batch::empty(batch.through));
+            // The driver must not wait for a full queue. It drops all queued changes, which the history still has.
+            *queue = Queue::default();
+            batch = Batch::gap_until(batch.through);
         }
         queue.bytes += batch.bytes;
         queue.batches.push_back(batch);
@@ -167,26 +187,31 @@ impl<S: Signal> Hub<S> {
     }
 
     /// Passes the changes of the oldest queued entry to their watchers. Returns the number of compared key
-    /// ranges and notified watchers, or `None` if the queue is empty.
+    /// ranges and notified watchers as a measure of the work, or `None` if the queue is empty.
     pub fn distribute_next(&self) -> Option<u64> {
         let batch = self.take()?;
         let mut live = lock(&self.live);
         let mut steps = 0;
-        if batch.after > live.distributed && !self.options.has_bug(Bug::WatchGapIgnored) {
-            let (distributed, missed) = (live.distributed, batch.after);
-            live.subscriptions.values().for_each(|it| it.miss(distributed, missed));
-            live.distributed = missed;
+        let has_gap = batch.after > live.distributed;
+        if has_gap && !self.options.has_bug(Bug::WatchGapIgnored) {
+            for subscription in live.subscriptions.values() {
+                subscription.miss(live.distributed, batch.after);
+            }
+            live.distributed = batch.after;
         }
+        // A watcher gets all changes of a revision together, so that it never sees half a transaction.
         let splits = self.options.has_bug(Bug::WatchSplitsRevision);
         for changes in batch.changes.chunk_by(|a, b| a.revision == b.revision && !splits) {
+            let revision = changes[0].revision;
             // After a restart, the driver thread applies the last log entries again. Their changes were
             // already passed to the watchers.
-            if changes[0].revision > live.distributed {
-                steps += live.distribute(changes, self);
-                live.distributed = changes[0].revision;
+            if revision > live.distributed {
+                steps += live.distribute(revision, changes, self);
+                live.distributed = revision;
             }
         }
         live.distributed = live.distributed.max(batch.through);
+        // The copy changes only now, because `position` takes it as a proof that the buffers have all changes up to it.
         self.distributed.store(live.distributed.get(), Ordering::Release);
         if !self.options.has_bug(Bug::ProgressNotWoken) {
             live.notify_awaited();
@@ -194,15 +219,19 @@ impl<S: Signal> Hub<S> {
         Some(steps)
     }
 
-    /// Prepares changes for the buffers.
+    /// Prepares the changes of one revision for the buffers, and decides how much space they take there.
     fn delivery(&self, mut changes: ExtendedChanges) -> Delivery {
-        let (bytes, bytes_max) = (changes.bytes(), self.options.buffer_bytes_max);
-        let is_large =
-            bytes > bytes_max && lock(&self.large_revisions).share(&mut changes, bytes, &[]);
-        Delivery { changes, bytes: if is_large { bytes_max / 2 } else { bytes }, is_large }
+        let bytes = changes.bytes();
+        let bytes_max = self.options.buffer_bytes_max;
+        // Such a revision would overflow every buffer. If the watchers can share one copy, it counts as half a buffer.
+        if bytes > bytes_max && lock(&self.large_revisions).share(&mut changes, bytes, &[]) {
+            return Delivery { changes, bytes: bytes_max / 2, is_large: true };
+        }
+        Delivery { changes, bytes, is_large: false }
     }
 
-    /// Adds the replaced records to the changes for a watcher that has not read the state yet.
+    /// Makes a watcher get the replaced records too. Call it before the watcher reads the state, because changes that are
+    /// already queued lack them.
     pub(super) fn include_previous(&self, subscription: &Subscription<S>) {
         if !subscription.has_previous.swap(true, Ordering::Relaxed) {
             self.watchers_with_previous.fetch_add(1, Ordering::Relaxed);
@@ -240,8 +269,9 @@ impl<S: Signal> Hub<S> {
         }
         live.subscriptions.remove(&subscription.id);
         live.awaited.remove(&subscription.id);
-        self.watchers_with_previous
-            .fetch_sub(subscription.has_previous().into(), Ordering::Relaxed);
+        if subscription.has_previous() {
+            self.watchers_with_previous.fetch_sub(1, Ordering::Relaxed);
+        }
         self.watchers.fetch_sub(1, Ordering::Relaxed);
         assert_eq!(
             self.watchers(),
@@ -254,6 +284,7 @@ impl<S: Signal> Hub<S> {
     /// must have read all changes up to the revision `newest`. Returns false if later changes were already
     /// distributed, which the watcher must read first.
     pub(super) fn go_live(&self, subscription: &Subscription<S>, newest: Revision) -> bool {
+        // The lock keeps the hub from distributing a revision between the check and the switch.
         let live = lock(&self.live);
         let is_reached = newest >= live.distributed || self.options.has_bug(Bug::WatchLiveTooEarly);
         if is_reached {
@@ -277,10 +308,13 @@ impl<S: Signal> Hub<S> {
 impl<S: Signal> Live<S> {
     /// Passes the changes of one revision to their watchers. Returns the number of compared key ranges and
     /// notified watchers.
-    fn distribute(&self, applied: &[Applied], hub: &Hub<S>) -> u64 {
-        // A watched key range can contain several of the changes. Its watchers get all of them at once.
+    fn distribute(&self, revision: Revision, applied: &[Applied], hub: &Hub<S>) -> u64 {
+        // A range can contain several of the changes, but its watchers must get the revision once. So the groups are
+        // collected first, and their address serves as their identity.
         let mut groups = BTreeMap::new();
-        let (mut watched, mut steps) = (Vec::new(), 0);
+        // Only the changes that some range contains are copied. Each watcher later selects its own from them.
+        let mut watched = Vec::new();
+        let mut steps = 0;
         for change in applied {
             let mut is_watched = false;
             steps += self.index.find(change.key.as_bytes(), &mut |group| {
@@ -291,23 +325,26 @@ impl<S: Signal> Live<S> {
                 watched.push(change);
             }
         }
-        // One copy without the replaced records, and one with them.
-        let mut deliveries = [None, None];
+        // All watchers share at most two copies, each of which is made when the first one needs it.
+        let mut with_previous = None;
+        let mut without_previous = None;
         for subscription in groups.into_values().flat_map(BTreeMap::values) {
             let has_previous = subscription.has_previous();
-            let create =
-                || hub.delivery(copy(applied[0].revision, watched.iter().copied(), has_previous));
-            let delivery = deliveries[usize::from(has_previous)].get_or_insert_with(create);
-            subscription.push(delivery, self.distributed, &hub.options);
+            let shared = if has_previous { &mut with_previous } else { &mut without_previous };
+            let create = || hub.delivery(copy(revision, watched.iter().copied(), has_previous));
+            subscription.push(shared.get_or_insert_with(create), self.distributed, &hub.options);
             steps += 1;
         }
         steps
     }
 
+    /// Signals the watchers whose revision from [`Hub::notify_at`] is distributed now.
     fn notify_awaited(&mut self) {
         let reached = self.awaited.extract_if(.., |_, revision| *revision <= self.distributed);
-        for subscription in reached.filter_map(|(id, _)| self.subscriptions.get(&id)) {
-            subscription.changed.notify();
+        for (id, _) in reached {
+            if let Some(subscription) = self.subscriptions.get(&id) {
+                subscription.changed.notify();
+            }
         }
     }
 }
@@ -319,23 +356,25 @@ pub(super) fn copy<'a>(
     applied: impl Iterator<Item = &'a Applied> + Clone,
     has_previous: bool,
 ) -> ExtendedChanges {
-    let record = |record: &Record| {
-        let mut record = record.clone();
-        record.value.bytes = Bytes::copy_from_slice(&record.value.bytes);
-        record
-    };
-    let change = |change: &Applied| Change {
+    let copy_change = |change: &Applied| Change {
         key: Key::new(Bytes::copy_from_slice(change.key.as_bytes())),
-        record: change.record.as_ref().map(record),
+        record: change.record.as_ref().map(copy_record),
         is_expired: change.is_expired,
     };
-    let changes = applied.clone().map(change).collect();
-    let previous =
-        has_previous.then(|| applied.map(|it| it.previous.as_ref().map(record)).collect());
+    let copy_previous = |change: &Applied| change.previous.as_ref().map(copy_record);
+    let changes = applied.clone().map(copy_change).collect();
+    let previous = if has_previous { Some(applied.map(copy_previous).collect()) } else { None };
     ExtendedChanges::new(Arc::new(RevisionChanges { revision, changes }), previous)
 }
 
-fn bytes(changes: &[Applied]) -> usize {
+fn copy_record(record: &Record) -> Record {
+    let mut record = record.clone();
+    record.value.bytes = Bytes::copy_from_slice(&record.value.bytes);
+    record
+}
+
+fn memory_bytes(changes: &[Applied]) -> usize {
     let records = changes.iter().flat_map(|change| change.record.iter().chain(&change.previous));
-    changes.len() * CHANGE_BYTES + records.map(|record| record.value.bytes.len()).sum::<usize>()
+    let value_bytes: usize = records.map(|record| record.value.bytes.len()).sum();
+    changes.len() * CHANGE_BYTES + value_bytes
 }

@@ -1,7 +1,13 @@
 //! [`Footprint`]: what an operation touches, as a flat sequence.
 //!
-//! Permissions, quotas, limits, the audit log and the bounds on work read the footprint, so they need no list of their own of
-//! the keys and leases in each [`Op`](crate::Op).
+//! Permissions, quotas, limits, the audit log and the bounds on work all ask which keys and leases an [`Op`](crate::Op)
+//! uses, and how. They read its footprint, so none of them needs a `match` on the operation, and a new operation gets all
+//! checks by describing itself once.
+//!
+//! Each item is a [`Touch`]: an [`Action`] with its [`Keys`]. For example, "if `a` has the version 1, put `b`, otherwise
+//! delete `c`" has the footprint `Compare a`, `Branch`, `Put b`, `Delete c`.
+//!
+//! A footprint borrows from its operation. Every write creates several, so only nested transactions allocate memory.
 
 #![warn(clippy::wildcard_enum_match_arm)]
 
@@ -30,7 +36,7 @@ pub struct Touch<'a> {
     /// Size of the keys and values in the request. Each part of a transaction adds a constant, so that parts without data
     /// also count.
     pub bytes: usize,
-    /// Whether this is a part of a transaction.
+    /// Whether this is a part of a transaction. The [`Action::Branch`] of the outermost transaction is not.
     pub is_nested: bool,
 }
 
@@ -43,9 +49,9 @@ pub enum Action<'a> {
     Guard(&'a Guard),
     /// Compares a range for the next [`Action::Branch`].
     Compare(&'a Comparison),
-    /// Follows the comparisons of a transaction: see [`Footprint::select`].
+    /// Marks the point at which a transaction has made all its comparisons, and selects a branch. See [`Footprint::select`].
     Branch,
-    /// Fails the transaction.
+    /// Fails the whole transaction, so that nothing is written.
     Abort,
     /// Returns the keys of a range.
     Read(&'a List),
@@ -63,9 +69,9 @@ pub enum Action<'a> {
     Renew,
     /// Ends a lease, and deletes its keys.
     Revoke,
-    /// Stores or removes the value of a setting for a prefix.
+    /// Stores the value of a setting for a prefix, or removes it with `None`. The empty prefix stands for all keys.
     Configure(SettingId, &'a Bytes, Option<u64>),
-    /// Stores the first value of a setting.
+    /// Stores the value of a setting unless it already has one.
     Initialize(SettingId, u64),
     /// Changes users, roles or tokens.
     ChangeRules(&'a RuleChange),
@@ -110,8 +116,8 @@ impl<'a> Keys<'a> {
 impl<'a> Touch<'a> {
     /// Returns whether the action permanently needs disk space. Deletes free it.
     pub fn needs_disk_space(self) -> bool {
-        matches!(self.action, Action::Put(_) | Action::SetLease)
-            || (matches!(self.action, Action::Import) && self.bytes > 0)
+        let imports_data = matches!(self.action, Action::Import) && self.bytes > 0;
+        imports_data || matches!(self.action, Action::Put(_) | Action::SetLease)
     }
 
     /// Returns whether the action replaces or deletes the records of its keys.
@@ -130,11 +136,16 @@ impl<'a> Touch<'a> {
         self.is_administrative() || matches!(self.action, Action::Manage)
     }
 
+    /// Returns the lease for which the sender needs a permission, and what the action does with it.
     pub(crate) fn lease_use(self) -> Option<(u64, LeaseUse)> {
+        // The log stores an abort as a renewal, so earlier releases check it like one, and all nodes must decide alike.
         if matches!(self.action, Action::Renew | Action::Revoke | Action::Abort) {
             return Some((self.lease, LeaseUse::Control));
         }
-        (self.changes_keys() && self.lease != 0).then_some((self.lease, LeaseUse::Attach))
+        if self.changes_keys() && self.lease != 0 {
+            return Some((self.lease, LeaseUse::Attach));
+        }
+        None
     }
 
     pub(crate) fn new(action: Action<'a>) -> Self {
@@ -150,20 +161,22 @@ impl<'a> Touch<'a> {
     }
 
     pub(crate) fn put(key: &'a Key, value: &'a Value, lease: u64) -> Self {
-        Self { lease, ..Self::key(Action::Put(value), key).plus(value.bytes.len()) }
+        let touch = Self::key(Action::Put(value), key).plus_bytes(value.bytes.len());
+        Self { lease, ..touch }
     }
 
-    pub(crate) fn plus(self, bytes: usize) -> Self {
+    pub(crate) fn plus_bytes(self, bytes: usize) -> Self {
         Self { bytes: self.bytes + bytes, ..self }
     }
 
+    /// Marks the touch as a part of a transaction.
     pub(crate) fn nested(self) -> Self {
-        Self { is_nested: true, ..self.plus(ITEM_BYTES) }
+        Self { is_nested: true, ..self.plus_bytes(ITEM_BYTES) }
     }
 
     fn of_condition(Condition { key, test }: &'a Condition) -> Self {
         let bytes = if let Predicate::Value(value) = test { value.len() } else { 0 };
-        Self::key(Action::Check(test), key).plus(bytes)
+        Self::key(Action::Check(test), key).plus_bytes(bytes)
     }
 
     pub(crate) fn of_comparison(comparison: &'a Comparison) -> Self {
@@ -175,7 +188,7 @@ impl<'a> Touch<'a> {
             | Field::Version(_)
             | Field::Lease(_) => 0,
         };
-        Self::range(Action::Compare(comparison), &comparison.range).plus(bytes).nested()
+        Self::range(Action::Compare(comparison), &comparison.range).plus_bytes(bytes).nested()
     }
 
     pub(crate) fn of_read(list: &'a List) -> Self {
@@ -207,15 +220,20 @@ impl<'a> Touch<'a> {
     }
 }
 
-/// The touches of an operation in the order of their execution, by default in both branches of each transaction.
+/// Iterates over the touches of an operation in the order of their execution. It visits both branches of each transaction,
+/// unless the caller [selects](Self::select) one.
+///
+/// Each field is one source of touches. An operation fills those that it needs, and the iterator empties them in this order.
 #[derive(Clone, Debug, Default)]
 pub struct Footprint<'a> {
-    // The iterator empties the fields in this order.
     conditions: Iter<'a, Condition>,
     step: Option<&'a DeleteStep>,
     settings: Iter<'a, SettingChange>,
+    /// The remaining comparisons of the transaction that has just begun.
     comparisons: Iter<'a, Comparison>,
+    /// The [`Action::Branch`] after these comparisons, a guard, or the only touch of a simple operation.
     single: Option<Touch<'a>>,
+    /// The position in the current transaction.
     walk: Walk<'a>,
     writes: Iter<'a, Write>,
 }
@@ -233,7 +251,8 @@ impl<'a> Footprint<'a> {
     }
 
     pub(crate) fn of_guarded(guard: &'a Guard, writes: &'a [Write]) -> Self {
-        Self { writes: writes.iter(), ..Touch::range(Action::Guard(guard), &guard.range).into() }
+        let single = Some(Touch::range(Action::Guard(guard), &guard.range));
+        Self { single, writes: writes.iter(), ..Self::default() }
     }
 
     pub(crate) fn of_settings(changes: &'a [SettingChange]) -> Self {
@@ -249,6 +268,14 @@ impl<'a> Footprint<'a> {
     /// Continues with only one branch of a transaction. Call it directly after an [`Action::Branch`].
     pub fn select(&mut self, succeeded: bool) {
         self.walk.select(succeeded);
+    }
+
+    /// Makes the comparisons of a transaction the next touches, followed by its [`Action::Branch`].
+    fn begin_transaction(&mut self, transaction: &'a Transaction) {
+        let branch = Touch::new(Action::Branch);
+        let is_inner = self.walk.outer().len() > 0;
+        self.comparisons = transaction.comparisons.iter();
+        self.single = Some(if is_inner { branch.nested() } else { branch });
     }
 }
 
@@ -272,6 +299,7 @@ impl<'a> Iterator for Footprint<'a> {
         if let Some(SettingChange { setting, prefix, value }) = self.settings.next() {
             return Some(Touch::new(Action::Configure(*setting, prefix, *value)));
         }
+        // The start of a transaction refills earlier sources, so the search begins again until it finds a touch.
         loop {
             if let Some(comparison) = self.comparisons.next() {
                 return Some(Touch::of_comparison(comparison));
@@ -280,16 +308,12 @@ impl<'a> Iterator for Footprint<'a> {
                 return self.single.take();
             }
             match self.walk.next() {
-                Some(Visit::Begin(transaction)) => {
-                    let (branch, is_inner) =
-                        (Touch::new(Action::Branch), self.walk.outer().len() > 0);
-                    self.comparisons = transaction.comparisons.iter();
-                    self.single = Some(if is_inner { branch.nested() } else { branch });
-                }
+                Some(Visit::Begin(transaction)) => self.begin_transaction(transaction),
                 Some(Visit::Otherwise(_) | Visit::End) => {}
                 Some(Visit::Read(list)) => return Some(Touch::of_read(list)),
                 Some(Visit::Write(write)) => return Some(Touch::of_write(write).nested()),
                 Some(Visit::Abort) => return Some(Touch::new(Action::Abort).nested()),
+                // No transaction is open, so the next write follows. It may begin another one.
                 None => {
                     let write = self.writes.next()?;
                     let Write::Transaction(transaction) = write else {
@@ -311,7 +335,8 @@ mod tests {
     fn footprint_has_both_branches_unless_one_is_selected() {
         let delete = |key: &str| Write::Delete { key: key.into() };
         let nest = |key: &'static str, then: Vec<Write>, otherwise| {
-            let (range, field) = (KeyRange::prefix(key), Field::Version(0));
+            let range = KeyRange::prefix(key);
+            let field = Field::Version(0);
             Write::Transaction(Box::new(Transaction {
                 comparisons: vec![Comparison { range, relation: Relation::Equal, field }],
                 then: then.into_iter().map(Operation::Write).collect(),
@@ -323,7 +348,8 @@ mod tests {
         for (branches, expected) in
             [(&[][..], "abcdefg"), (&[true, false], "abdeg"), (&[false], "afg")]
         {
-            let (mut footprint, mut branches) = (Footprint::of_writes(&writes), branches.iter());
+            let mut footprint = Footprint::of_writes(&writes);
+            let mut branches = branches.iter();
             let mut keys: Vec<u8> = Vec::new();
             while let Some(touch) = footprint.next() {
                 keys.extend(touch.keys.start().into_iter().flatten());

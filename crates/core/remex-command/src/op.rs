@@ -1,4 +1,14 @@
 //! [`Op`]: the operations in the log, and [`Applied`]: their results.
+//!
+//! Every change of the store is an `Op`. The node that receives a request checks the operation against its limits, and
+//! proposes it. Once its log entry is committed, every node applies it and computes the same `Applied`.
+//!
+//! An operation answers three questions about itself, each with a `match` that a new variant must extend:
+//!
+//! - [`Op::footprint`]: which keys and leases does it touch? Permissions, quotas and the audit log follow from that.
+//! - [`Op::since`]: which cluster version does it need? A member of an older release could not apply it.
+//! - `Op::admit`: is it within the limits for requests? Only the receiving node asks, because nodes may have different
+//!   limits, but must apply the same entries.
 
 #![warn(clippy::wildcard_enum_match_arm)]
 
@@ -11,7 +21,7 @@ use crate::{
     Transaction, TransactionResult, Value, Write, WriteResult,
 };
 
-/// The operation of a [`Proposal`](crate::Proposal). The boxes keep a put small.
+/// The operation of a [`Proposal`](crate::Proposal). An enum is as large as its largest variant, so rare ones are boxed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Op {
     /// Changes keys and leases at one revision.
@@ -41,7 +51,7 @@ pub enum Op {
     Update {
         /// A hash of the request, which all attempts share.
         fingerprint: u64,
-        /// `None` ends a failed request, so that no delayed attempt is applied.
+        /// The new value. `None` ends a failed request, so that no delayed attempt is applied.
         put: Option<Box<Replacement>>,
     },
     /// Changes keys at one revision if a range has not changed.
@@ -71,13 +81,16 @@ pub enum Op {
     Irregular(Box<Irregular>),
 }
 
-/// An operation with conditions or a delete step for which its variant has no field. A program that embeds a node can
-/// propose one, and all releases must apply it alike.
+/// An operation with conditions or a delete step for which its variant has no field.
+///
+/// The released [`Command`](crate::Command) can combine any writes with conditions and a step. So a program that embeds a
+/// node can propose such a combination, and all releases must apply it alike.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Irregular {
-    /// The sender needs the permissions for them, although [`Op::Auth`], [`Op::Update`] and [`Op::Import`] ignore them.
+    /// Conditions that must hold. [`Op::Auth`], [`Op::Update`] and [`Op::Import`] ignore them, but their sender still needs
+    /// the permission to read their keys.
     pub conditions: Vec<Condition>,
-    /// [`Op::Auth`], [`Op::Update`] and [`Op::Import`] ignore the step too.
+    /// The range delete of which the operation is a step. The same three operations ignore it.
     pub step: Option<DeleteStep>,
     /// The operation itself, without conditions or a step of its own.
     pub op: Op,
@@ -174,24 +187,32 @@ impl Op {
             Self::Maintenance(_) | Self::Backup(_) | Self::ContinueDelete { .. } => {
                 Touch::new(Action::Manage).into()
             }
-            Self::Import(import) => Touch::new(Action::Import).plus(import.data_bytes()).into(),
-            Self::Mirror(write) => Touch::new(Action::Import).plus(write.data_bytes()).into(),
+            Self::Import(import) => {
+                Touch::new(Action::Import).plus_bytes(import.data_bytes()).into()
+            }
+            Self::Mirror(write) => Touch::new(Action::Import).plus_bytes(write.data_bytes()).into(),
             Self::Forget(key) => Touch::key(Action::Manage, key).into(),
-            Self::Irregular(it) => it.op.footprint().after(&it.conditions, it.step.as_ref()),
+            Self::Irregular(irregular) => {
+                let Irregular { conditions, step, op } = &**irregular;
+                op.footprint().after(conditions, step.as_ref())
+            }
         }
     }
 
     /// Returns the first cluster version whose members all know the operation.
     pub fn since(&self) -> ClusterVersion {
-        match self.has_huge_values() {
-            true => self.format_since().max(ClusterVersion::HUGE_VALUES),
-            false => self.format_since(),
+        let version = self.format_since();
+        if self.has_huge_values() {
+            return version.max(ClusterVersion::HUGE_VALUES);
         }
+        version
     }
 
-    /// Returns whether the operation stores a huge value in any branch, or a limit that allows one.
+    /// Returns whether the operation stores a value above [`Limits::VALUE_BYTES_CEILING`] in any branch, or raises a limit
+    /// so that it allows one.
     fn has_huge_values(&self) -> bool {
         let is_huge = |value: &Value| value.bytes.len() > Limits::VALUE_BYTES_CEILING;
+        // The footprint of an import has only its total size.
         if let Self::Import(import) = self.regular() {
             let mut records = import.changes.iter().filter_map(|change| change.record.as_ref());
             return records.any(|record| is_huge(&record.value));
@@ -216,13 +237,17 @@ impl Op {
             Self::QueueDelete(_) | Self::ContinueDelete { .. } => ClusterVersion::QUEUED_DELETES,
             Self::Transaction(_) => ClusterVersion::LEASES,
             Self::Admin(write) => write.since(),
-            Self::Settings(changes) => newest(changes, |it| ClusterVersion(it.setting.since())),
+            Self::Settings(changes) => {
+                newest(changes, |change| ClusterVersion(change.setting.since()))
+            }
             Self::Auth(change) => change.cluster_version(),
             Self::Maintenance(_) | Self::Import(_) => ClusterVersion::MAINTENANCE,
             Self::Update { .. } | Self::Guarded { .. } | Self::Forget(_) => ClusterVersion::UPDATES,
             Self::Backup(write) => write.cluster_version(),
             Self::Mirror(_) => ClusterVersion::MIRRORS,
-            Self::Irregular(it) => newest(&it.conditions, Condition::since).max(it.op.since()),
+            Self::Irregular(irregular) => {
+                newest(&irregular.conditions, Condition::since).max(irregular.op.since())
+            }
         }
     }
 
@@ -255,17 +280,29 @@ impl Op {
 
     /// Returns the writes of [`Op::Writes`] or [`Op::DeleteStep`], and none for other operations.
     pub fn as_writes(&self) -> &[Write] {
-        if let Self::Writes { writes, .. } | Self::DeleteStep { writes, .. } = self.regular() {
-            writes
-        } else {
-            &[]
+        match self.regular() {
+            Self::Writes { writes, .. } | Self::DeleteStep { writes, .. } => writes,
+            Self::QueueDelete(_)
+            | Self::ContinueDelete { .. }
+            | Self::Transaction(_)
+            | Self::Update { .. }
+            | Self::Guarded { .. }
+            | Self::Settings(_)
+            | Self::Auth(_)
+            | Self::Admin(_)
+            | Self::Maintenance(_)
+            | Self::Import(_)
+            | Self::Mirror(_)
+            | Self::Forget(_)
+            | Self::Backup(_)
+            | Self::Irregular(_) => &[],
         }
     }
 
     /// Returns a transaction without writes, which needs no log entry.
     pub fn as_read(&self) -> Option<&Transaction> {
         let Self::Transaction(transaction) = self.regular() else { return None };
-        transaction.is_read_only().then_some(transaction)
+        if transaction.is_read_only() { Some(transaction) } else { None }
     }
 }
 
@@ -276,6 +313,7 @@ impl Applied {
     }
 }
 
+/// Returns the highest cluster version that one of the parts needs.
 fn newest<T>(parts: &[T], since: impl Fn(&T) -> ClusterVersion) -> ClusterVersion {
     parts.iter().map(since).max().unwrap_or_default()
 }

@@ -62,7 +62,8 @@ mod tables;
 mod turnover;
 
 pub use apply::{
-    AppliedEntry, AppliedMembership, FirstTables, OperationCounts, REVIVED_LEASE_MS, Rewound, work,
+    AppliedEntry, AppliedMembership, FirstTables, OperationCounts, REVIVED_LEASE_MS, Rewound,
+    UpdateAttempt, work,
 };
 pub use error::{Fatal, ReadError};
 pub use flush::{FlushedBuffer, FrozenBuffer};

@@ -58,7 +58,7 @@ pub(crate) mod tag {
     pub(crate) const MIRROR: u8 = 7;
 }
 
-/// An abort is encoded as a renewal of the lease 0, which never exists. So every release with transactions applies it.
+/// An abort is encoded as a renewal of the lease 0, which no API grants. So every release with transactions applies it.
 pub(crate) const ABORT: Write = Write::RenewLease { lease: 0 };
 
 const LONG_VERSION_MAX: u8 = 3;

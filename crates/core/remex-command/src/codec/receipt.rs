@@ -67,7 +67,11 @@ impl Receipt {
                 Applied::Declined(Declined::Condition { position, current })
             }
             WRITTEN => Applied::Repeated(decoder.list(1, "number of results", decode_result)?),
-            FAILED => Applied::Declined(decode_failure(decoder)?.into()),
+            FAILED => Applied::Declined(match decode_failure(decoder)? {
+                // The format has no tag for an abort, and stores it as the released type reports it.
+                Failure::ABORTED => Declined::Aborted,
+                failure => Declined::Failed(failure),
+            }),
             other => return Err(DecodeError::unknown("kind of outcome", other)),
         };
         Ok(Self { revision, applied })

@@ -125,7 +125,7 @@ impl Failure {
 
 impl From<Failure> for Declined {
     fn from(failure: Failure) -> Self {
-        if failure == Failure::ABORTED { Self::Aborted } else { Self::Failed(failure) }
+        Self::Failed(failure)
     }
 }
 

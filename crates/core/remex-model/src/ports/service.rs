@@ -1,4 +1,10 @@
-//! The trait [`Service`]: reads and writes.
+//! The trait [`Service`], through which every API reads and writes keys.
+//!
+//! It is the boundary between the APIs and the node, and neither knows the other. Each call gets a [`Context`] with the
+//! caller, the deadline and the consistency. The implementation checks the permissions, so an API cannot forget them.
+//!
+//! Programs outside of Remex can implement the trait. Methods that were added after its first release therefore have a
+//! default, which falls back to an older method or refuses the call.
 
 use std::fmt;
 use std::future::Future;
@@ -45,7 +51,7 @@ pub trait Service: fmt::Debug + Send + Sync + 'static {
         Box::pin(async { Ok(vec![range]) })
     }
 
-    /// Opens a scan. The deadline applies only until the scan is open.
+    /// Opens a scan, which reads a whole range page by page. The deadline applies only until the scan is open.
     ///
     /// # Errors
     /// See [`ErrorCode`]. The default refuses every scan.
@@ -112,7 +118,8 @@ pub trait Service: fmt::Debug + Send + Sync + 'static {
     fn write<'a>(&'a self, context: &'a Context<'a>, command: Command)
     -> ResultFuture<'a, Outcome>;
 
-    /// Executes a command like [`Service::write`], which the default calls.
+    /// Executes a command of any kind, including the newer ones that [`Command`] cannot express. The default passes the
+    /// others to [`Service::write`].
     ///
     /// # Errors
     /// The default refuses a command that [`Command`] cannot express.
@@ -129,8 +136,8 @@ pub trait Service: fmt::Debug + Send + Sync + 'static {
         self.write(context, command)
     }
 
-    /// Makes the checks of [`Service::write_extended`] on the current state, except those of the disk space and the cluster
-    /// version. It changes nothing, and ignores the idempotency key.
+    /// Executes a dry run: makes the checks of [`Service::write_extended`] on the current state, except those of the disk
+    /// space and the cluster version. It changes nothing, and ignores the idempotency key.
     ///
     /// # Errors
     /// The error that the write would have, and every error of a read. The default refuses every command.
@@ -182,7 +189,7 @@ pub trait Service: fmt::Debug + Send + Sync + 'static {
         Ok(())
     }
 
-    /// Returns the settings that the cluster has stored.
+    /// Returns the stored values of the settings that are a [`Setting`](crate::Setting).
     ///
     /// # Errors
     /// See [`ErrorCode`].
@@ -196,7 +203,10 @@ pub trait Service: fmt::Debug + Send + Sync + 'static {
         &'a self,
         context: &'a Context<'a>,
     ) -> ResultFuture<'a, Arc<ClusterSettings>> {
-        Box::pin(async move { Ok(Arc::new(self.settings(context).await?.into())) })
+        Box::pin(async move {
+            let settings = self.settings(context).await?;
+            Ok(Arc::new(settings.into()))
+        })
     }
 
     /// Returns the limits of this node. An API uses them to bound the request body that it reads.

@@ -26,7 +26,19 @@ pub(super) fn decide(state: &State<impl Engine>, proposal: &Proposal) -> Result<
         Op::Auth(change) => state.rules().with_change(change, state.time_ms()).map(|_| &[])?,
         Op::Admin(write) => admin::quotas_after(tables, write).map(|_| &[])?,
         Op::Settings(_) => &[],
-        _ => return Err(Error::new(ErrorCode::BadRequest, "this command has no dry run").into()),
+        Op::DeleteStep { .. }
+        | Op::QueueDelete(_)
+        | Op::ContinueDelete { .. }
+        | Op::Update { .. }
+        | Op::Guarded { .. }
+        | Op::Maintenance(_)
+        | Op::Import(_)
+        | Op::Mirror(_)
+        | Op::Forget(_)
+        | Op::Backup(_)
+        | Op::Irregular(_) => {
+            return Err(Error::new(ErrorCode::BadRequest, "this command has no dry run").into());
+        }
     };
     // The higher limit applies, because a node raises the cluster version before it proposes a command that needs it.
     let branches = Planner::new(state, fetched, Write::LARGE_RANGE_KEYS_MAX).plan_writes(writes)?;

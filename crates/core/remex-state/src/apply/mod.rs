@@ -15,6 +15,9 @@
 //! 3. `attempt` answers a retry with the stored result, and checks the conditions.
 //! 4. `plan` selects the branches of transactions, and `quota` checks their effect.
 //! 5. `write` changes the keys, and `audit` records what has happened.
+//!
+//! So a declined proposal needs no rollback. Its refusal is a result like any other, and only a [`Fatal`] error, such as a
+//! failing engine, ends an entry early.
 
 mod admin;
 mod adoption;
@@ -44,7 +47,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use remex_command::{
-    Action, Applied, Declined, EncodedProposal, Keys, Op, Proposal, Receipt, Touch,
+    Action, Applied, Declined, EncodedProposal, Irregular, Keys, Op, Proposal, Receipt, Touch,
 };
 use remex_engine::Engine;
 use remex_model::auth::Rules;
@@ -82,10 +85,20 @@ pub struct AppliedEntry {
     pub settings: Option<Arc<ClusterSettings>>,
     /// The users, roles and tokens, if this entry has changed them.
     pub rules: Option<Arc<Rules>>,
-    /// The key of each [`Op::Update`], and whether it was refused because another write was faster.
-    pub updates: Vec<(Key, bool)>,
+    /// The result of each [`Op::Update`] with a put.
+    pub updates: Vec<UpdateAttempt>,
     /// The operations on keys, for the metrics.
     pub operations: OperationCounts,
+}
+
+/// How one attempt of an [`Op::Update`] has ended. After a refusal, nodes pause their other writes of the key, so that the
+/// next attempt can succeed.
+#[derive(Debug)]
+pub struct UpdateAttempt {
+    /// The key whose new value was computed from the stored one.
+    pub key: Key,
+    /// Whether another write of the key was faster.
+    pub is_refused: bool,
 }
 
 /// The result of applying a membership change. All nodes get the same result.
@@ -99,7 +112,14 @@ pub struct AppliedMembership {
     pub accepted: Result<(), MembershipError>,
 }
 
-/// Applies an operation that the rules allow.
+/// A proposal from a log entry.
+struct DecodedProposal {
+    proposal: Proposal,
+    /// The encoded proposal without its origin. Its hash tells a retry from another request with the same idempotency key.
+    request: Bytes,
+}
+
+/// Applies an operation whose sender has the permissions for it.
 fn apply_op<E: Engine>(attempt: &mut Attempt<'_, E>, op: Op) -> Result<Applied, Stop> {
     match op {
         Op::Writes { conditions, writes } => attempt.only_if(conditions).write(writes),
@@ -109,16 +129,19 @@ fn apply_op<E: Engine>(attempt: &mut Attempt<'_, E>, op: Op) -> Result<Applied, 
         Op::Transaction(transaction) => attempt.transact(transaction),
         Op::Update { fingerprint, put } => attempt.update(fingerprint, put),
         Op::Guarded { guard, writes } => attempt.write_guarded(*guard, writes),
-        Op::Settings(changes) => attempt.change_once(|it| admin::change_settings(it, changes)),
+        Op::Settings(changes) => {
+            attempt.change_once(|tables| admin::change_settings(tables, changes))
+        }
         Op::Auth(change) => admin::change_rules(attempt.state, &change),
-        Op::Admin(write) => attempt.change_once(|it| admin::write(it, &write)),
+        Op::Admin(write) => attempt.change_once(|tables| admin::write(tables, &write)),
         Op::Maintenance(write) => admin::maintain(attempt, write),
         Op::Import(step) => attempt.import(&step),
         Op::Mirror(write) => mirror::write(attempt, *write),
         Op::Forget(key) => admin::forget(attempt, &key),
         Op::Backup(write) => admin::change_backups(attempt, &write),
-        Op::Irregular(it) => {
-            apply_op(attempt.only_if(it.conditions).in_step(it.step.map(Box::new)), it.op)
+        Op::Irregular(irregular) => {
+            let Irregular { conditions, step, op } = *irregular;
+            apply_op(attempt.only_if(conditions).in_step(step.map(Box::new)), op)
         }
     }
 }
@@ -147,8 +170,10 @@ impl<E: Engine> State<E> {
             updates: Vec::new(),
             operations: OperationCounts::default(),
         };
-        let settings = Arc::clone(self.settings());
-        let rules_revision = self.rules().revision;
+        let settings_before = Arc::clone(self.settings());
+        let rules_revision_before = self.rules().revision;
+
+        // An error leaves the entry half applied. The flag then stays set, and `check_next` refuses all further entries.
         self.poisoned = true;
         if !payload.is_empty() {
             self.apply_batch(index, term, payload, &mut applied)?;
@@ -156,18 +181,20 @@ impl<E: Engine> State<E> {
         self.tables.meta.applied = index;
         self.tables.meta.term = term;
         self.poisoned = false;
-        // Only an import raises the revision without a change.
+
+        // The two can differ, because an import may raise the revision without a change.
+        let last_change = applied.changes.last().map_or(applied.revision, |change| change.revision);
         assert!(
-            applied.changes.last().map_or(applied.revision, |change| change.revision)
-                <= self.tables.meta.revision,
+            last_change <= self.tables.meta.revision,
             "no change is after the revision of the store"
         );
         applied.revision = self.tables.meta.revision;
         applied.operations = std::mem::take(&mut self.operations);
-        if !Arc::ptr_eq(&settings, self.settings()) {
+        // While `settings_before` exists, a change must create a new `Arc`, so the pointers show it.
+        if !Arc::ptr_eq(&settings_before, self.settings()) {
             applied.settings = Some(Arc::clone(self.settings()));
         }
-        if rules_revision != self.rules().revision {
+        if rules_revision_before != self.rules().revision {
             applied.rules = Some(Arc::clone(self.rules()));
         }
         Ok(applied)
@@ -189,7 +216,9 @@ impl<E: Engine> State<E> {
             MembershipChange::decode(payload).map_err(|source| Fatal::Entry { index, source })?;
         let meta = &mut self.tables.meta;
         let accepted = meta.change_membership(&change);
-        (meta.applied, meta.term) = (index, term);
+        // An invalid change also counts as applied, because its entry is committed.
+        meta.applied = index;
+        meta.term = term;
         Ok(AppliedMembership { id: change.id, membership: self.membership(), accepted })
     }
 
@@ -212,7 +241,10 @@ impl<E: Engine> State<E> {
     /// # Errors
     /// Returns an error if the engine fails.
     pub fn forecast(&self, proposal: &Proposal) -> Result<Result<Vec<bool>, Declined>, Fatal> {
-        forecast::decide(self, proposal).map(Ok).or_else(|stop| stop.into_declined().map(Err))
+        match forecast::decide(self, proposal) {
+            Ok(branches) => Ok(Ok(branches)),
+            Err(stop) => Ok(Err(stop.into_declined()?)),
+        }
     }
 
     /// Returns whether a command with this idempotency key gets a stored result, and is not executed.
@@ -231,6 +263,7 @@ impl<E: Engine> State<E> {
         Ok(())
     }
 
+    /// Advances the clocks, applies the commands of an entry, and then does the upkeep that follows every entry.
     fn apply_batch(
         &mut self,
         index: Index,
@@ -242,38 +275,48 @@ impl<E: Engine> State<E> {
         // The keys and values in the buffer share the memory of the whole entry.
         self.layers.active.bytes += payload.len();
         let batch = Batch::decode(payload).map_err(undecodable)?;
+        // The leader has put its time into the entry, so all nodes end a lease at the same position in the log.
         self.tables.set_time(batch.time.wall_ms);
         self.tables.leases.advance(term, batch.time.steady_ms);
         let audit_before = self.tables.audit;
+        // Leases end before the commands run, so that no command can renew or use an expired one.
         expiry::end_leases(self, &mut entry.changes)?;
+        // The keys of these leases were deleted by no client, so their audit records have no sender.
         Sender::default().audit_keys(self, &entry.changes);
+
         entry.receipts.reserve(batch.commands.len());
         entry.changes.reserve(batch.commands.len());
-        for encoded in batch.commands.chunks(PREFETCHED_COMMANDS) {
-            let decoded = encoded.iter().map(decode).collect::<Result<Vec<_>, _>>();
+        for chunk in batch.commands.chunks(PREFETCHED_COMMANDS) {
+            let decoded: Result<Vec<_>, _> = chunk.iter().map(decode).collect();
             let decoded = decoded.map_err(undecodable)?;
-            let touches = decoded.iter().flat_map(|(proposal, _)| proposal.op.footprint());
+            // Each put reads the record that it replaces. After a prefetch, these reads wait for memory and disk together.
+            let touches = decoded.iter().flat_map(|command| command.proposal.op.footprint());
             self.layers.lower.prefetch(touches.filter_map(put_key));
-            for (EncodedProposal { id, .. }, (proposal, request)) in encoded.iter().zip(decoded) {
-                self.apply_proposal(*id, proposal, request, entry)?;
+            for (encoded, command) in chunk.iter().zip(decoded) {
+                self.apply_proposal(encoded.id, command, entry)?;
             }
         }
+
         let Self { layers, tables, .. } = self;
-        let deleted = entry.changes.iter().filter(|change| change.record.is_none());
-        find_gaps(layers, deleted.map(|it| (it.key.bytes(), it.revision)), tables.meta.revision);
+        // Scans skip ranges that are known to have only deleted keys.
+        let deletes = entry.changes.iter().filter(|change| change.record.is_none());
+        let deleted_keys = deletes.map(|change| (change.key.bytes(), change.revision));
+        find_gaps(layers, deleted_keys, tables.meta.revision);
+        // These two jobs can be large, so each entry does a small part of them.
         tables.usage.count_older_keys(layers)?;
         tables.audit.trim(&audit_before, layers, &tables.settings.current, tables.meta.time_ms)?;
         tables.expire_history();
         Ok(())
     }
 
+    /// Applies one proposal, and adds its changes and its receipt to `entry`.
     fn apply_proposal(
         &mut self,
         id: ProposalId,
-        proposal: Proposal,
-        request: Bytes,
+        DecodedProposal { proposal, request }: DecodedProposal,
         entry: &mut AppliedEntry,
     ) -> Result<(), Fatal> {
+        // The reads of a transaction change nothing, so only the node that responds to the client executes them.
         let is_own = self.run_id.is_none_or(|own| own == id.run_id());
         let reads = if is_own { Reads::new() } else { Reads::skipped() };
         let updated = updated_key(&proposal.op);
@@ -284,24 +327,31 @@ impl<E: Engine> State<E> {
             Ok(receipt) => receipt,
             Err(stop) => Receipt { revision: meta.revision, applied: stop.into_applied(meta)? },
         };
-        let is_refused = matches!(receipt.applied, Applied::Declined(Declined::Condition { .. }));
-        entry.updates.extend(updated.map(|key| (key, is_refused)));
+        if let Some(key) = updated {
+            let is_refused =
+                matches!(receipt.applied, Applied::Declined(Declined::Condition { .. }));
+            entry.updates.push(UpdateAttempt { key, is_refused });
+        }
         entry.receipts.push((id, receipt));
         Ok(())
     }
 }
 
-/// Returns a proposal, and its encoded form without the origin.
-fn decode(encoded: &EncodedProposal) -> Result<(Proposal, Bytes), DecodeError> {
+fn decode(encoded: &EncodedProposal) -> Result<DecodedProposal, DecodeError> {
     let (origin, request) = Origin::split(encoded.command.clone())?;
-    Ok((Proposal { origin, ..Proposal::decode(request.clone())? }, request))
+    let proposal = Proposal { origin, ..Proposal::decode(request.clone())? };
+    Ok(DecodedProposal { proposal, request })
 }
 
+/// Returns the key of a touch that is a put.
 fn put_key(touch: Touch<'_>) -> Option<&[u8]> {
-    let (Action::Put(_), Keys::One(key)) = (touch.action, touch.keys) else { return None };
-    Some(key.as_bytes())
+    match touch {
+        Touch { action: Action::Put(_), keys: Keys::One(key), .. } => Some(key.as_bytes()),
+        _ => None,
+    }
 }
 
+/// Returns the key that an [`Op::Update`] tries to write.
 fn updated_key(op: &Op) -> Option<Key> {
     let Op::Update { put: Some(put), .. } = op.regular() else { return None };
     Some(put.key.clone())

@@ -1,4 +1,10 @@
 //! Executes the selected branches of transactions.
+//!
+//! The module `plan` has already made all comparisons and checks, so nothing here can decline a transaction. The operations
+//! run in order, and a read sees the writes before it.
+//!
+//! A slow read would delay all later log entries, so [`Reads`] limits the size of the results. The node that received the
+//! request reads the missing keys afterwards, from the history.
 
 use remex_engine::Engine;
 use remex_model::{
@@ -18,7 +24,10 @@ const READ_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// Memory that a key in a result uses in addition to its name and value, in bytes.
 const ITEM_BYTES: usize = 128;
 
-/// Passes the reads and writes of the selected branches to `run`. It gets no inner transaction, only its operations.
+/// Passes each read and write of the selected branches to `run`, and collects the results.
+///
+/// `branches` is the plan, from which each transaction takes one item. This function descends into inner transactions
+/// itself, so `run` never gets one.
 pub(super) fn execute(
     transaction: Transaction,
     branches: &mut impl Iterator<Item = bool>,
@@ -26,30 +35,37 @@ pub(super) fn execute(
 ) -> Result<TransactionResult, Fatal> {
     let succeeded = branches.next().unwrap_or_default();
     let operations = if succeeded { transaction.then } else { transaction.otherwise };
-    let results = operations.into_iter().map(|operation| match operation {
+    let execute_one = |operation| match operation {
         Operation::Write(Write::Transaction(inner)) => {
-            Ok(OperationResult::Write(WriteResult::Transaction(execute(*inner, branches, run)?)))
+            let result = execute(*inner, branches, run)?;
+            Ok(OperationResult::Write(WriteResult::Transaction(result)))
         }
         operation => run(operation),
-    });
-    Ok(TransactionResult { succeeded, results: results.collect::<Result<_, Fatal>>()? })
+    };
+    let results = operations.into_iter().map(execute_one).collect::<Result<_, Fatal>>()?;
+    Ok(TransactionResult { succeeded, results })
 }
 
-/// Executes a transaction without writes.
+/// Plans and executes a transaction without writes, which needs no log entry.
 pub(super) fn read(
     state: &State<impl Engine>,
     transaction: Transaction,
 ) -> Result<TransactionResult, Stop> {
-    // Only this node executes the transaction, so the cluster version does not matter.
+    // In the log, the limit depends on the cluster version. Only this node executes a read, so the higher one applies.
     let keys_max = Write::LARGE_RANGE_KEYS_MAX;
     let branches = Planner::new(state, &mut Fetched::new(), keys_max)
         .without_writes()
         .plan_transaction(&transaction)?;
     let mut reads = Reads::new();
-    Ok(execute(transaction, &mut branches.into_iter(), &mut |operation| match operation {
+    let mut run = |operation| match operation {
         Operation::Read(list) => reads.execute(state, list).map(OperationResult::Read),
         Operation::Write(write) => unreachable!("{write:?} in a read-only transaction"),
-    })?)
+    };
+    Ok(execute(transaction, &mut branches.into_iter(), &mut run)?)
+}
+
+fn memory_bytes(item: &Item) -> usize {
+    ITEM_BYTES + item.key.bytes().len() + item.record.value.bytes.len()
 }
 
 /// Executes the reads of one transaction. All results together have a size limit. The first result over the limit
@@ -69,14 +85,15 @@ impl Reads {
         Self { bytes_left: None }
     }
 
+    /// Returns the keys of a range as far as they fit into the limit, or `None` if reads are skipped.
     pub(super) fn execute<E: Engine>(
         &mut self,
         state: &State<E>,
         mut list: List,
     ) -> Result<Option<ListResponse>, Fatal> {
-        let Some(left) = &mut self.bytes_left else { return Ok(None) };
-        if *left == 0 {
-            // One key shows whether keys are missing in the result, and its value may be large.
+        let Some(bytes_left) = &mut self.bytes_left else { return Ok(None) };
+        if *bytes_left == 0 {
+            // No key fits any more, but `more` must still be exact. One key without its value is enough for that.
             list.limit = 1;
             list.keys_only = true;
         }
@@ -85,15 +102,15 @@ impl Reads {
             Err(ReadError::Fatal(fatal)) => return Err(fatal),
             Err(_) => unreachable!("the newest revision is always readable"),
         };
-        let mut fits = |item: &Item| {
-            let bytes = ITEM_BYTES + item.key.bytes().len() + item.record.value.bytes.len();
-            let is_first = *left == READ_BYTES_MAX;
-            *left = left.saturating_sub(bytes);
-            is_first || *left > 0
-        };
-        if let Some(position) = page.items.iter().position(|item| !fits(item)) {
-            page.items.truncate(position);
-            page.more = true;
+        for (position, item) in page.items.iter().enumerate() {
+            // The first key of a transaction always fits, so that a value above the limit is still readable.
+            let is_first = *bytes_left == READ_BYTES_MAX;
+            *bytes_left = bytes_left.saturating_sub(memory_bytes(item));
+            if *bytes_left == 0 && !is_first {
+                page.items.truncate(position);
+                page.more = true;
+                break;
+            }
         }
         Ok(Some(page))
     }

@@ -1,7 +1,16 @@
-//! The tables of the state.
+//! The tables of the state: everything that it keeps beside the records of the keys, such as leases, users and settings.
 //!
 //! A table owns the encoding of its rows, what it keeps of them in memory, and the rules for changing them. Its methods
-//! get the layers and other tables as arguments. [`Tables`] has only the steps that change several tables together.
+//! get the layers (the write buffers above the engine) and other tables as arguments. [`Tables`] has only the steps that
+//! change several tables together.
+//!
+//! Most of these steps concern the *history*, the earlier values of the keys:
+//!
+//! - The store has one history, and a prefix with limits of its own has another. Each knows its size and its oldest
+//!   readable revision. The engine removes the rows before that revision later, during its compaction.
+//! - An [`expendable`] folder, such as that of the heartbeats of Kubernetes, is a prefix whose history is dropped first.
+//! - How much history remains is a decision of each node. So it is not a part of the state hash (`meta.digest`), by which
+//!   the members check that they have equal data.
 
 pub(crate) mod audit;
 pub(crate) mod backups;
@@ -64,26 +73,39 @@ use crate::options::Options;
 /// previous time.
 const CLOCK_DIFFERENCE_MS: u64 = 60_000;
 
+/// What the tables keep in memory, as of the last applied entry.
 #[derive(Debug)]
 pub(crate) struct Tables {
-    /// [`Meta::requests`] is outdated here: a flush copies the current values from [`Tables::requests`].
+    /// The applied index, the revision, the membership and other global values. [`Meta::requests`] is outdated here: a
+    /// flush copies the current values from [`Tables::requests`].
     pub(crate) meta: Meta,
+    /// The idempotency keys of recent writes.
     pub(crate) requests: Requests,
     pub(crate) leases: Leases,
+    /// The results of the latest writes in each client session. A session is also a lease, which ends it in time.
     pub(crate) sessions: Sessions,
+    /// The settings of the cluster, and the histories of prefixes.
     pub(crate) settings: StoredSettings,
+    /// Users, roles and tokens.
     pub(crate) rules: StoredRules,
+    /// The keys and bytes that count for quotas.
     pub(crate) usage: Usage,
     pub(crate) audit: AuditIndex,
+    /// The compaction mark and the alarms of etcd's API.
     pub(crate) maintenance: StoredMaintenance,
     pub(crate) mirror: StoredMirror,
     pub(crate) backups: StoredBackups,
+    /// The queue of large deletes.
     pub(crate) deletes: Deletes,
+    /// The keys whose earlier values were erased.
     pub(crate) forgotten: StoredForgotten,
+    /// The time and the user of each revision.
     pub(crate) stamps: Stamps,
+    /// How much history fits on the disk of this node.
     pub(crate) space: Space,
+    /// Tells the compaction of the engine, which runs on other threads, which rows it may remove.
     pub(crate) droppable: Arc<Droppable>,
-    /// Readers of the state complete the index.
+    /// Counts the keys of a range. It has a lock of its own, because readers of the state complete it.
     count_index: Mutex<CountIndex>,
 }
 
@@ -115,14 +137,18 @@ impl Tables {
             droppable: Arc::default(),
         };
         tables.settings.set_quotas(quotas);
-        let (filter, prefixes) = (Arc::clone(&tables.droppable), tables.settings.limits());
+
+        let filter = Arc::clone(&tables.droppable);
+        let prefixes = tables.settings.limits();
         filter.raise(&tables.meta, prefixes, tables.audit, &tables.forgotten.current);
         engine.set_drop_filter(Box::new(move |row, value| filter.drops(row, value)));
-        // This can drop history, which the filter may learn only from a flush.
+        // This comes after the filter has got its limits, because it can drop more history. The filter must not remove
+        // those rows before a flush has stored that they are unreadable.
         tables.update_sizes();
         Ok(tables)
     }
 
+    /// Returns a view that tells which revisions are readable.
     pub(crate) fn timeline(&self) -> Timeline<'_> {
         let Self { meta, settings, forgotten, space, mirror, .. } = self;
         Timeline { meta, settings, forgotten: &forgotten.current, space, mirror }
@@ -132,7 +158,8 @@ impl Tables {
         self.count_index.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Adds the change of a key at the revision of the store to the state hash, the usage and the index of counts.
+    /// Adds the change of a key at the revision of the store to the state hash, the usage and the index of counts. `old` is
+    /// `None` if the key is created, and `new` if it is deleted.
     pub(crate) fn count_change(
         &mut self,
         key: &Bytes,
@@ -142,13 +169,16 @@ impl Tables {
         match new {
             Some(record) => self.meta.digest.put(key, record),
             None => {
-                self.meta.digest.delete(key, self.meta.revision, old.map_or(0, |it| it.version))
+                let deleted_version = old.map_or(0, |record| record.version);
+                self.meta.digest.delete(key, self.meta.revision, deleted_version);
             }
         }
-        self.meta.has_huge_values |=
-            new.is_some_and(|it| it.value.bytes.len() > Limits::VALUE_BYTES_CEILING);
+        if new.is_some_and(|record| record.value.bytes.len() > Limits::VALUE_BYTES_CEILING) {
+            self.meta.has_huge_values = true;
+        }
         self.usage.replace(key, old, new);
         self.space.replace(key, old, new);
+        // Most writes replace a value, which changes no count.
         if old.is_some() != new.is_some() {
             let index = self.count_index.get_mut().unwrap_or_else(PoisonError::into_inner);
             index.record(key, self.meta.revision, new.is_some());
@@ -158,37 +188,47 @@ impl Tables {
     /// Adds the size of a change at the revision of the store to the history.
     pub(crate) fn extend_history(&mut self, key: &[u8], bytes: usize) {
         let Self { meta, settings, .. } = self;
-        // Releases with a lower cluster version cannot read the history of a prefix.
+        // The first key of Kubernetes under a root reveals its expendable folders, and each gets a history of its own.
+        // Releases with a lower cluster version could not read such a history.
         if meta.membership.version() >= ClusterVersion::LEASES
             && let Some(folders) = settings.expendable.add_root_of(key, meta.revision)
         {
-            folders.into_iter().for_each(|folder| settings.add_prefix(folder, meta));
+            for folder in folders {
+                settings.add_prefix(folder, meta);
+            }
         }
-        if settings.expendable.record_change(key, meta.revision).is_none() {
+        // A change in an expendable folder counts only there, so that it cannot push other changes out of the history.
+        let is_expendable = settings.expendable.record_change(key, meta.revision).is_some();
+        if !is_expendable {
             meta.history.add(bytes);
         }
         settings.add(key, bytes);
     }
 
     /// Stores the time and the user of the revision that was just created. Its changes begin at `first_line` of the buffer.
-    ///
-    /// Stamps outlive the history of a shortened folder. So its heartbeats share stamps, and these count for the store.
     pub(crate) fn stamp_revision(&mut self, buffer: &mut Buffer, first_line: usize, user_id: u64) {
-        let (expendable, lines) = (&self.settings.expendable, &buffer.log[first_line..]);
-        let folder = |line: &ChangeLine| expendable.folder_of(&line.key);
-        if expendable.is_shortened && lines.iter().all(|line| folder(line).is_some()) {
+        let expendable = &self.settings.expendable;
+        let lines = &buffer.log[first_line..];
+        let folder_of = |line: &ChangeLine| expendable.folder_of(&line.key);
+        // A stamp stays as long as the history of the store, even if the folder of its revision has dropped the changes.
+        let outlives_changes =
+            expendable.is_shortened && lines.iter().all(|line| folder_of(line).is_some());
+        if outlives_changes {
+            // Heartbeats are so frequent that they share stamps. A mixed folder also has changes that matter to people.
             let is_heartbeat = |line: &ChangeLine| {
-                line.kind == ChangeKind::Put && folder(line).is_some_and(|it| !it.is_mixed)
+                line.kind == ChangeKind::Put
+                    && folder_of(line).is_some_and(|folder| !folder.is_mixed)
             };
             if lines.iter().all(is_heartbeat) && self.stamps.share(buffer, &self.meta) {
                 return;
             }
+            // The folder will not account for this row, so it counts for the store.
             self.meta.history.add(STAMP_ROW_BYTES);
         }
         self.stamps.add(buffer, &self.meta, user_id);
     }
 
-    /// Removes a lease without keys, and its session.
+    /// Removes a lease without keys. If the lease belongs to a client session, the session ends too.
     pub(crate) fn end_lease(&mut self, lease: u64) {
         self.sessions.remove(lease);
         if self.leases.remove(lease).is_some() {
@@ -196,9 +236,11 @@ impl Tables {
         }
     }
 
+    /// Replaces all quotas, and adds them to the state hash.
     pub(crate) fn set_quotas(&mut self, quotas: Quotas) {
         self.usage.set_prefixes(&quotas);
-        self.meta.digest.quotas(&self.usage.to_row(&quotas).unwrap_or_default());
+        let row = self.usage.to_row(&quotas).unwrap_or_default();
+        self.meta.digest.quotas(&row);
         self.settings.set_quotas(quotas);
     }
 
@@ -210,6 +252,7 @@ impl Tables {
             return;
         }
         self.meta.time_ms = batch_ms;
+        // The age of the history follows from stored times, so these must move along if the clock has jumped.
         let retention = self.timeline().retention();
         self.meta.history.adapt_marks(before_ms, batch_ms, &retention);
         self.settings.update(retention.history_bytes_max, |history, retention| {
@@ -217,21 +260,23 @@ impl Tables {
         });
     }
 
-    /// Makes `next` the revision of the store.
+    /// Makes `next` the revision of the store. All histories record that the revisions in between do not exist.
     pub(crate) fn add_revision_gap(&mut self, next: Revision) {
-        let (last, time_ms) = (self.meta.revision, self.meta.time_ms);
+        let Meta { revision: last, time_ms, .. } = self.meta;
         assert!(last < next, "revisions only increase");
         self.meta.revision = next;
         self.meta.history.skip(last, next, time_ms);
+        // Skipping ignores the limits, so their size does not matter.
         self.settings.update(u64::MAX, |history, _| history.skip(last, next, time_ms));
     }
 
     /// Applies the limits of the history after a batch.
     pub(crate) fn expire_history(&mut self) {
-        let (revision, time_ms) = (self.meta.revision, self.meta.time_ms);
+        let Meta { revision, time_ms, .. } = self.meta;
         let retention = self.timeline().retention();
-        let lasting = self.settings.expendable.remainder_of(retention);
-        self.meta.history.advance(revision, time_ms, &lasting);
+        // The expendable folders may always take a part of the space, and the other keys get the remainder.
+        let remainder = self.settings.expendable.remainder_of(retention);
+        self.meta.history.advance(revision, time_ms, &remainder);
         self.settings.update(retention.history_bytes_max, |history, retention| {
             history.advance(revision, time_ms, retention)
         });
@@ -241,11 +286,12 @@ impl Tables {
 
     /// Returns the size of the readable history.
     pub(crate) fn history_bytes(&self) -> u64 {
-        self.meta.history.sizes().0 + self.settings.expendable.kept_bytes
+        let (readable_bytes, _total_bytes) = self.meta.history.sizes();
+        readable_bytes + self.settings.expendable.kept_bytes
     }
 
-    /// Fits the expendable folders to the history of the store, and shows the sizes that count for the quota to readers
-    /// without a lock.
+    /// Shortens the histories of the expendable folders to the space that the other keys leave. Then publishes the sizes
+    /// that count for etcd's quota of space, so that requests can read them without a lock.
     pub(crate) fn update_sizes(&mut self) {
         if self.settings.expendable.has_roots() {
             let bytes_max = self.timeline().retention().history_bytes_max;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use remex_command::{Applied, Declined};
 use remex_engine::MemoryEngine;
 use remex_model::{
     ClusterVersion, Command, Comparison, Failure, Field, KeyRange, LEASES_MAX, List, ListResponse,
@@ -16,11 +17,16 @@ fn state(options: Options) -> State<MemoryEngine> {
     State::open(Arc::new(MemoryEngine::new()), options, None).unwrap()
 }
 
-fn apply(state: &mut State<MemoryEngine>, writes: Vec<Write>) -> Outcome {
+fn receipt_of(state: &mut State<MemoryEngine>, writes: Vec<Write>) -> remex_command::Receipt {
     let command = Command { writes, ..Command::default() };
     let batch = batch_of(ClusterVersion::LEASES, 0, &[command]);
     let mut applied = state.apply(state.applied().next(), Term(1), batch).unwrap();
-    applied.receipts.pop().unwrap().1.into_outcome()
+    let (_, receipt) = applied.receipts.pop().unwrap();
+    receipt
+}
+
+fn apply(state: &mut State<MemoryEngine>, writes: Vec<Write>) -> Outcome {
+    receipt_of(state, writes).into_outcome()
 }
 
 fn put(key: &str, bytes: usize) -> Write {
@@ -51,6 +57,33 @@ fn pages(results: Vec<OperationResult>) -> Vec<ListResponse> {
         OperationResult::Write(_) => None,
     };
     results.into_iter().filter_map(page).collect()
+}
+
+fn aborting() -> Write {
+    Write::Transaction(Box::new(transaction(vec![Operation::Write(put("a", 1)), Operation::ABORT])))
+}
+
+#[test]
+fn abort_differs_from_a_missing_lease_except_in_the_released_outcome() {
+    let mut state = state(Options::default());
+    let revision = state.revision();
+    let abort = receipt_of(&mut state, vec![aborting()]);
+    let renewal = receipt_of(&mut state, vec![Write::RenewLease { lease: 0 }]);
+    assert_eq!(abort.applied, Applied::Declined(Declined::Aborted));
+    assert_eq!(renewal.applied, Applied::Declined(Declined::Failed(Failure::LeaseNotFound(0))));
+    let released = Outcome::Failed { revision, failure: Failure::LeaseNotFound(0) };
+    assert_eq!(abort.into_outcome(), released);
+    assert_eq!(renewal.into_outcome(), released);
+}
+
+#[test]
+fn abort_renews_the_lease_0_if_a_program_has_granted_it_as_in_earlier_releases() {
+    let mut state = state(Options::default());
+    let grant = Write::GrantLease { lease: 0, ttl_ms: 60_000 };
+    assert!(matches!(apply(&mut state, vec![grant.clone(), aborting()]), Outcome::Written(_)));
+    // A lease that is granted together with other writes ends if it gets no key.
+    assert!(matches!(apply(&mut state, vec![grant]), Outcome::Written(_)));
+    assert!(matches!(apply(&mut state, vec![aborting()]), Outcome::Written(_)));
 }
 
 #[test]

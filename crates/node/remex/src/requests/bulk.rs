@@ -237,7 +237,20 @@ async fn measure(replica: &Arc<ReplicaHandle>, op: &Op, branches: Branches) -> R
 fn too_much_work(op: &Op) -> Error {
     let (name, access) = match op.regular() {
         Op::Transaction(_) | Op::Guarded { .. } => ("transaction", "deletes, replaces or reads"),
-        _ => ("batch", "deletes or replaces"),
+        Op::Writes { .. }
+        | Op::DeleteStep { .. }
+        | Op::QueueDelete(_)
+        | Op::ContinueDelete { .. }
+        | Op::Update { .. }
+        | Op::Settings(_)
+        | Op::Auth(_)
+        | Op::Admin(_)
+        | Op::Maintenance(_)
+        | Op::Import(_)
+        | Op::Mirror(_)
+        | Op::Forget(_)
+        | Op::Backup(_)
+        | Op::Irregular(_) => ("batch", "deletes or replaces"),
     };
     let detail = format!(
         "the {name} {access} too much stored data for one atomic step, the limit is {} MiB",

@@ -1,17 +1,19 @@
-//! Accepts client requests, waits until the replica runs, and passes the requests to the driver.
+//! [`RequestHandler`]: connects the requests of clients to the replica that currently runs.
+//!
+//! The replica stops and starts again for a repair or a snapshot, and a node that joins has none at first. Clients should not
+//! notice that, so a request waits here until a replica has data, or until its deadline. Once the node *drains*, which is the
+//! first step of its shutdown, waiting and new requests fail, and their clients can use another node.
+//!
+//! This file has the state that all requests share, and the waits that precede a read. The modules `authorize`, `write` and
+//! `commit` add the other steps.
 
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
-use bytes::Bytes;
-use remex_command::{Applied, Declined, Op, Proposal, Receipt, Touch};
+use remex_command::Proposal;
 use remex_engine::LsmEngine;
-use remex_model::auth::{Identity, Need, Rules};
-use remex_model::{
-    Caller, ClusterVersion, Consistency, Context, Effect, Encoder, Error, ErrorCode, Failure,
-    Revision,
-};
+use remex_model::{Consistency, Context, Effect, Error, ErrorCode, Revision};
 use remex_state::{BackupsView, ForgottenView, MaintenanceView, State};
 use tokio::sync::{Notify, Semaphore, oneshot, watch};
 
@@ -21,7 +23,7 @@ use crate::membership::parts::MembershipParts;
 use crate::replica::handle::{ReplicaHandle, RequestFailure, remaining_time, stopped};
 use crate::requests::pacer::Pacer;
 use crate::requests::passwords::Passwords;
-use crate::requests::queue::{ActiveRequest, RequestQueue, SHORT_WRITE_BYTES_MAX};
+use crate::requests::queue::{ActiveRequest, RequestQueue};
 use crate::requests::scanner::SCANS_MAX;
 use crate::shared::clock::LogClock;
 use crate::shared::driver_inbox::{Input, ResponseSender};
@@ -30,56 +32,46 @@ use crate::shared::measurements::Measurements;
 use crate::shared::rules::NodeRules;
 use crate::unpoisoned::read;
 
-/// Disk space that a write needs, as a multiple of its size. It is written to the log first and to the engine
-/// later.
-const DISK_BYTES_FACTOR: usize = 2;
-
 /// Maximum number of large deletes that a node carries out at the same time.
 pub(crate) const LARGE_DELETES_MAX: usize = 1;
 
 /// Maximum number of places in the request queue for clients that may have no credentials.
 const CATCH_UPS_MAX: usize = 64;
-/// Longest time for which a denial waits for newer rules.
-const CATCH_UP_MAX: Duration = Duration::from_secs(2);
-
-/// A write without a result.
-struct PendingWrite {
-    command: Bytes,
-    /// The cluster version that the command requires.
-    version: ClusterVersion,
-    has_origin: bool,
-    needs_disk_space: bool,
-    /// A command with an idempotency key is applied only once. So it can be proposed again after a restart of the replica.
-    is_repeatable: bool,
-    /// Whether a replica stopped before it reported the result. Then the command may have been applied, even if a later
-    /// attempt fails.
-    is_in_doubt: bool,
-}
 
 /// Handles client requests. It exists as long as the node, even while the replica restarts.
 #[derive(Debug)]
 pub(crate) struct RequestHandler {
     pub(crate) limits: Arc<NodeLimits>,
+    /// Limits the requests that the replica handles at the same time.
     queue: RequestQueue,
     draining: watch::Sender<bool>,
+    /// Empty while no replica runs.
     replica: ArcSwapOption<ReplicaHandle>,
+    /// Wakes the requests that wait for a replica.
     started: Notify,
     pub(crate) membership: Arc<MembershipParts>,
-    waits: bool,
+    /// Whether a new node neither creates nor joins a cluster by itself, but waits until a member adds it.
+    waits_for_invitation: bool,
     pub(super) measurements: Arc<Measurements>,
+    /// One permit for each range delete in steps that may run.
     pub(crate) large_deletes: Semaphore,
+    /// One permit for each scan that may be open.
     pub(crate) scans: Arc<Semaphore>,
+    /// Makes commands that replace much data take turns.
     pub(crate) pacer: Pacer,
+    /// Users, roles and tokens, as far as this node has applied the log.
     pub(crate) rules: Arc<NodeRules>,
     pub(crate) clock: Arc<LogClock>,
-    /// Belongs to the last replica with data, so that the compaction mark does not vanish during a restart.
+    // These three views belong to the last replica with data, so that for example the compaction mark does not vanish
+    // during a restart.
     pub(crate) maintenance: ArcSwap<MaintenanceView>,
     pub(crate) forgotten: ArcSwap<ForgottenView>,
     pub(crate) backups: ArcSwap<BackupsView>,
     pub(crate) passwords: Arc<Passwords>,
-    /// The recovery of root does not wait for password checks, which strangers can request.
+    /// One permit for the recovery of root, which must not wait for the password checks that strangers can request.
     pub(crate) recovery_thread: Arc<Semaphore>,
-    catch_ups: Semaphore,
+    /// One permit for each request that may wait in [`Self::catch_up`].
+    pub(super) catch_ups: Semaphore,
     /// Commands with audit records that are not stored yet.
     pub(crate) audit_queue: Mutex<Vec<Proposal>>,
 }
@@ -100,7 +92,7 @@ impl RequestHandler {
             rules,
             membership,
             clock: Arc::default(),
-            waits: config.wait,
+            waits_for_invitation: config.wait,
             measurements,
             large_deletes: Semaphore::new(LARGE_DELETES_MAX),
             scans: Arc::new(Semaphore::new(SCANS_MAX)),
@@ -118,9 +110,11 @@ impl RequestHandler {
     /// Uses the settings and rules of a replica that starts.
     pub(crate) fn adopt_state(&self, state: &State<LsmEngine>) {
         self.limits.apply(state.settings());
+        // The node learns of large values when they are written, so it knows all of them only in a store without writes.
         self.limits.large_values.set_complete(state.revision() == Revision(1));
         self.limits.large_values.set_unseen_huge(state.has_huge_values());
-        // While a repair fetches the state, the previous rules stay in force.
+        // A state without members is the empty one of a node that still fetches its data. Its rules would allow everything,
+        // so the previous ones stay in force.
         if !state.membership().is_empty() {
             self.rules.replace(state.rules());
             self.maintenance.store(Arc::new(state.maintenance().clone()));
@@ -164,7 +158,7 @@ impl RequestHandler {
         !self.queue.is_empty()
     }
 
-    /// Waits for `what` until the deadline of the request. Returns an error if the node stops.
+    /// Waits for `what`. Returns the error of `late` at the deadline of the request, and another one if the node drains.
     pub(crate) async fn wait<T>(
         &self,
         context: &Context<'_>,
@@ -181,11 +175,14 @@ impl RequestHandler {
 
     /// Waits for a running replica until the deadline. Returns an error at once if the node only waits for an
     /// invitation.
-    async fn wait_for_replica(&self, context: &Context<'_>) -> Result<Arc<ReplicaHandle>, Error> {
+    pub(super) async fn wait_for_replica(
+        &self,
+        context: &Context<'_>,
+    ) -> Result<Arc<ReplicaHandle>, Error> {
         if let Some(replica) = self.ready_replica() {
             return Ok(replica);
         }
-        if self.waits && self.membership.local.identity.phase() == Phase::Fresh {
+        if self.waits_for_invitation && self.membership.local.identity.phase() == Phase::Fresh {
             let address = self.membership.local.member().peer_address;
             let detail = "this node is not part of a cluster; it waits until a member adds it";
             return Err(Error::new(ErrorCode::NotReady, detail)
@@ -203,12 +200,14 @@ impl RequestHandler {
             .hint("use another node; to see what this node waits for, run: remex status")
             .retry_after(1000)
         };
+        // Requests rarely get here. The box keeps the future of all others small.
         Box::pin(self.wait(context, self.next_replica(), late)).await
     }
 
     /// Waits for a running replica without a deadline.
     pub(crate) async fn next_replica(&self) -> Arc<ReplicaHandle> {
         loop {
+            // The subscription precedes the check, or a start between the two would be missed.
             let started = self.started.notified();
             if let Some(replica) = self.ready_replica() {
                 return replica;
@@ -223,191 +222,8 @@ impl RequestHandler {
         drop(draining.wait_for(|&draining| draining).await);
     }
 
-    pub(crate) fn authorize(
-        &self,
-        context: &Context<'_>,
-        need: Need<'_>,
-    ) -> impl Future<Output = Result<Identity, Error>> {
-        self.authorize_with(context, move |rules| {
-            self.clock.authorize(rules, &context.caller, need)
-        })
-    }
-
-    /// Checks a request against the rules of this node. Before a denial, the node catches up with the leader, so
-    /// that a new token or permission works at once on every node.
-    pub(super) async fn authorize_with(
-        &self,
-        context: &Context<'_>,
-        check: impl Fn(&Rules) -> Result<Identity, Error>,
-    ) -> Result<Identity, Error> {
-        if let Ok(identity) = check(&self.rules.get()) {
-            return Ok(identity);
-        }
-        let caught_up = Box::pin(async {
-            let deadline = context.deadline.min(Instant::now() + CATCH_UP_MAX);
-            self.catch_up(&Context { deadline, ..*context }).await
-        });
-        match caught_up.await {
-            // The credentials may be newer than the rules of this node, so the client should retry.
-            Err(error) if context.caller != Caller::Anonymous => Err(Error {
-                detail: format!(
-                    "this node cannot confirm the credentials or permissions: {}",
-                    error.code.title().to_lowercase()
-                ),
-                ..error
-            }),
-            Ok(()) | Err(_) => check(&self.rules.get()),
-        }
-    }
-
-    /// Authorizes a request, and counts it for the rates of its quotas.
-    pub(crate) async fn admit(
-        &self,
-        context: &Context<'_>,
-        need: Need<'_>,
-    ) -> Result<Identity, Error> {
-        let identity = self.authorize(context, need).await?;
-        let admitted = self.limits.quotas.admit(context, &identity, need);
-        admitted.map(|()| identity).map_err(|error| self.limits.refusals.note(error))
-    }
-
-    /// Checks a request against rules that contain all acknowledged changes.
-    pub(crate) async fn authorize_current(
-        &self,
-        context: &Context<'_>,
-        need: Need<'_>,
-    ) -> Result<Identity, Error> {
-        if !context.caller.is_node() {
-            self.wait_linearizable(context).await?;
-        }
-        self.clock.authorize(&self.rules.get(), &context.caller, need)
-    }
-
-    /// Waits until this node has applied all acknowledged changes, for a client that may have no credentials.
-    pub(crate) async fn catch_up(&self, context: &Context<'_>) -> Result<(), Error> {
-        let late = || {
-            Error::new(
-                ErrorCode::Overloaded,
-                "too many requests wait for a check of their credentials",
-            )
-            .retry_after(1000)
-        };
-        let _permit = self.wait(context, self.catch_ups.acquire(), late).await?;
-        self.wait_linearizable(context).await.map(drop)
-    }
-
-    /// Returns whether the log must contain the sender of a command. An origin needs cluster version 3, so a
-    /// write of keys gets one only for users or for the audit log.
-    fn needs_origin(&self, context: &Context<'_>, op: &Op) -> bool {
-        op.footprint().any(Touch::is_audited)
-            || self.limits.audits_keys()
-            || (context.caller != Caller::Anonymous && self.rules.get().revision > 0)
-    }
-
-    /// Encodes a command at once. The request may wait for seconds, so its values must not be in memory twice.
-    pub(crate) fn commit(
-        &self,
-        context: &Context<'_>,
-        mut proposal: Proposal,
-    ) -> impl Future<Output = Result<Receipt, Error>> {
-        let has_origin = self.needs_origin(context, &proposal.op);
-        proposal.origin = has_origin.then(|| Box::new(self.origin_for_log(context)));
-        let mut write = PendingWrite {
-            command: proposal.to_bytes(),
-            version: proposal.since(),
-            has_origin,
-            needs_disk_space: proposal.op.footprint().any(Touch::needs_disk_space),
-            is_repeatable: proposal.request_key.is_some(),
-            is_in_doubt: false,
-        };
-        async move {
-            let receipt = self.propose(context, &mut write).await;
-            receipt.map_err(|error| if write.is_in_doubt { error.effect_unknown() } else { error })
-        }
-    }
-
-    /// Proposes a command until there is a result.
-    async fn propose(
-        &self,
-        context: &Context<'_>,
-        write: &mut PendingWrite,
-    ) -> Result<Receipt, Error> {
-        let _active = self.enter_queue(context, write.command.len()).await?;
-        loop {
-            let replica = self.wait_for_replica(context).await?;
-            if self.membership.restored.is_waiting() {
-                Box::pin(self.wait_for_voters(context, &replica)).await?;
-            }
-            if write.version > ClusterVersion::FIRST {
-                Box::pin(self.require_version(context, write.version)).await?;
-            }
-            if write.command.len() > SHORT_WRITE_BYTES_MAX {
-                let pause = replica.cluster.status.values().write_pause;
-                if !pause.is_zero() {
-                    tokio::time::sleep(pause.min(remaining_time(context)? / 2)).await;
-                }
-            }
-            let disk_bytes = DISK_BYTES_FACTOR * write.command.len();
-            if write.needs_disk_space && !replica.reserve_disk_space(context, disk_bytes).await {
-                return Err(replica.no_space());
-            }
-            let (reply, replied) = oneshot::channel();
-            let (timeout, begun) = (remaining_time(context)?, Instant::now());
-            let reply = ResponseSender::Write(reply);
-            replica
-                .inbox
-                .push_request(Input::Write { command: write.command.clone(), timeout, reply })
-                .await;
-            match replica.wait(context, replied, Effect::Unknown).await {
-                Err(RequestFailure::GenerationEnded)
-                    if write.is_repeatable && !self.is_draining() =>
-                {
-                    write.is_in_doubt = true;
-                }
-                Ok(Receipt {
-                    applied: Applied::Declined(Declined::Failed(Failure::Rejected(error))),
-                    ..
-                }) => {
-                    let lacks_origin = !write.has_origin && context.caller != Caller::Anonymous;
-                    if !lacks_origin || error.code != ErrorCode::Unauthenticated {
-                        return Err(self.limits.refusals.note(*error));
-                    }
-                    // This node did not know yet that the cluster has users.
-                    let mut bytes = Vec::new();
-                    self.origin_for_log(context).encode(&mut Encoder::new(&mut bytes));
-                    bytes.extend_from_slice(&write.command);
-                    (write.command, write.has_origin) = (bytes.into(), true);
-                }
-                Ok(receipt) => {
-                    self.measurements.commit.record(begun.elapsed());
-                    return Ok(receipt);
-                }
-                Err(unanswered) => {
-                    self.measurements.proposals_failed.add();
-                    return Err(unanswered.error(Effect::Unknown));
-                }
-            }
-        }
-    }
-
-    /// Waits until enough nodes have joined a node that was restored from a snapshot.
-    async fn wait_for_voters(
-        &self,
-        context: &Context<'_>,
-        replica: &ReplicaHandle,
-    ) -> Result<(), Error> {
-        let mut memberships = replica.cluster.status.watch_membership();
-        loop {
-            let membership = Arc::clone(&memberships.borrow_and_update());
-            let Err(error) = self.membership.restored.check(&membership) else {
-                return Ok(());
-            };
-            self.wait(context, memberships.changed(), || error).await?.ok();
-        }
-    }
-
     /// Waits until the replica may handle a request with a command of this size.
-    async fn enter_queue(
+    pub(super) async fn enter_queue(
         &self,
         context: &Context<'_>,
         command_bytes: usize,
@@ -424,38 +240,43 @@ impl RequestHandler {
         has_capacity.map_err(|error| self.explain_full_queue(error))
     }
 
-    /// Waits until this node has applied all writes that were acknowledged before the call, also across a restart of the replica.
-    async fn wait_linearizable(&self, context: &Context<'_>) -> Result<Arc<ReplicaHandle>, Error> {
+    /// Waits until this node has applied all writes that were acknowledged before the call.
+    pub(super) async fn wait_linearizable(
+        &self,
+        context: &Context<'_>,
+    ) -> Result<Arc<ReplicaHandle>, Error> {
         let _active = self.enter_queue(context, 0).await?;
         loop {
             let replica = self.wait_for_replica(context).await?;
             let (reply, replied) = oneshot::channel();
             let timeout = remaining_time(context)?;
-            replica
-                .inbox
-                .push_request(Input::Read { timeout, reply: ResponseSender::Read(reply) })
-                .await;
+            let reply = ResponseSender::Read(reply);
+            replica.inbox.push_request(Input::Read { timeout, reply }).await;
             match replica.wait(context, replied, Effect::None).await {
-                Err(RequestFailure::GenerationEnded) if !self.is_draining() => {}
                 Ok(()) => return Ok(replica),
+                // The replica restarts. A read changes nothing, so it can simply ask the next one.
+                Err(RequestFailure::GenerationEnded) if !self.is_draining() => {}
                 Err(unanswered) => return Err(unanswered.error(Effect::None)),
             }
         }
     }
 
-    /// Waits for a replica that has applied its recovered log. If no leader confirms the last entries of this log
-    /// in time, the replica serves stale reads without them.
+    /// Waits for a replica that can serve a stale read. That needs no leader, except shortly after a start.
     async fn wait_recovered(&self, context: &Context<'_>) -> Result<Arc<ReplicaHandle>, Error> {
         let replica = self.wait_for_replica(context).await?;
+        // An initial member creates an empty state by itself, even if the cluster has had data for long.
         if replica.has_only_initial_state() {
             return Box::pin(self.wait_linearizable(context)).await;
         }
         let Some(until) = replica.confirmation_deadline() else {
             return Ok(replica);
         };
+        // Clients may have seen the last entries of the recovered log, or the member may have been removed meanwhile. A
+        // leader would know. But a stale read must also work without one, so it waits for at most half of its time.
         let deadline = until.min(Instant::now() + remaining_time(context)? / 2);
         let confirming = Context { deadline, ..*context };
-        Ok(Box::pin(self.wait_linearizable(&confirming)).await.unwrap_or(replica))
+        let confirmed = Box::pin(self.wait_linearizable(&confirming)).await;
+        Ok(confirmed.unwrap_or(replica))
     }
 
     /// Waits until a read with this consistency and minimum revision is possible.

@@ -1,13 +1,16 @@
 //! The requests of clients, from the traits of `remex-model` to the inbox of the driver.
 //!
 //! The [`context`] of a node implements these traits in [`service`] and [`users`]. Reads and writes
-//! go through the [`handler`], which waits in the [`queue`] while the replica is busy. The module `write` checks the
-//! permissions and limits of a write, and [`bulk`] limits those that replace much data. Each open watch is a [`watcher`].
+//! go through the [`handler`], which waits in the [`queue`] while the replica is busy, and [`authorize`] checks their
+//! permissions. The module `write` checks the limits of a write and chooses its path, [`bulk`] limits those that replace much
+//! data, and [`commit`] proposes it. Each open watch is a [`watcher`].
 
 mod accounts;
 pub(crate) mod audit;
+mod authorize;
 mod bulk;
 pub(crate) mod cluster_settings;
+mod commit;
 pub(crate) mod context;
 mod counted;
 mod defragment;

@@ -1,4 +1,14 @@
-//! Checks and carries out the data requests of a node's clients.
+//! The node's implementation of [`Service`], where the requests of all APIs enter.
+//!
+//! The released types end here: a command becomes a [`Proposal`], and its [`Receipt`] an [`Outcome`]. Most methods count the
+//! request for the metrics (`count_range`, `count_op`), and pass it to the request handler.
+//!
+//! A read takes four steps:
+//!
+//! 1. `admit` checks the permission and the rate, so that a denied request does not reach the leader.
+//! 2. `wait_readable` waits until the state of this node is as new as the consistency requires.
+//! 3. The node reads its own state.
+//! 4. It checks the permission again, because the state may now contain data from after its withdrawal.
 
 use std::sync::Arc;
 
@@ -15,6 +25,7 @@ use remex_model::{
 use crate::replica::handle::stopped;
 use crate::requests::context::NodeContext;
 use crate::requests::watcher::compacted;
+use crate::requests::write::DryRun;
 use crate::unpoisoned::read;
 
 impl NodeContext {
@@ -28,6 +39,7 @@ impl NodeContext {
         request.run(self.requests.write(context, proposal).map_ok(Receipt::into_outcome))
     }
 
+    /// Opens a watch. For `includes_oldest`, see [`Service::watch_including_oldest`].
     async fn open_watch(
         &self,
         context: &Context<'_>,
@@ -43,22 +55,26 @@ impl NodeContext {
             )
             .hint("the end of a range must be greater than its start"));
         }
+        // A watch without a start begins after the newest revision, so the node must first know that revision.
         let replica = requests.wait_readable(context, None).await?;
         let need = Need::Ranges(Verb::Read, &watch.ranges);
         let identity = requests.admit(context, need).await?;
         let permit = requests.limits.quotas.open_watch(&identity, need);
         let permit = permit.map_err(|error| requests.limits.refusals.note(error))?;
-        let (newest, end) = {
+
+        let (newest, history_end) = {
             let state = read(&replica.state);
+            // Ranges can have histories of different lengths, and the shortest one limits the watch.
             let ends = watch.ranges.iter().map(|range| state.history_end(range));
             (state.revision(), ends.max_by_key(|end| end.revision).unwrap_or_default())
         };
         let from = watch.from.unwrap_or(newest.next());
         let mut watcher = self.watch_ranges(watch.ranges, from).for_caller(context.caller, permit);
-        if includes_oldest && from >= end.revision {
+        // The position is the revision before `from`. Unless the oldest revision is included, it must still be readable.
+        if includes_oldest && from >= history_end.revision {
             watcher.include_oldest();
-        } else if watcher.position() < end.revision {
-            return Err(compacted(watcher.position(), &end));
+        } else if watcher.position() < history_end.revision {
+            return Err(compacted(watcher.position(), &history_end));
         }
         self.check_position(watcher.position())?;
         Ok(Box::new(watcher))
@@ -73,9 +89,11 @@ impl Service for NodeContext {
             let need = Need::Key(Verb::Read, get.key.as_bytes());
             requests.admit(context, need).await?;
             if let Err(error) = requests.limits.get().admit_key(&get.key) {
+                // A key that was stored under a higher limit stays readable.
                 requests.limits_for_stored_key(&get.key, error)?;
             }
             let replica = requests.wait_readable(context, get.options.min_revision).await?;
+            // One lock covers the second check and the read, so both see the same state.
             let state = read(&replica.state);
             requests.clock.authorize(state.rules(), &context.caller, need)?;
             let found = state.get(&get.key, get.options.at);
@@ -91,7 +109,9 @@ impl Service for NodeContext {
             requests.admit(context, need).await?;
             let replica = requests.wait_readable(context, list.options.min_revision).await?;
             let page = replica.list(context, list.clone()).await;
-            replica.authorize_read(context, need).and(page)
+            // A denial also hides an error of the read.
+            replica.authorize_read(context, need)?;
+            page
         })
     }
 
@@ -134,6 +154,7 @@ impl Service for NodeContext {
     }
 
     fn wait_for_capacity<'a>(&'a self, context: &'a Context<'a>) -> ResultFuture<'a, ()> {
+        // This is only a step of a write, which is counted when it arrives.
         self.measurements.traffic.follow_up().run(async move {
             self.requests.check_open()?;
             self.requests.wait_for_capacity(context).await
@@ -153,7 +174,8 @@ impl Service for NodeContext {
         Box::pin(async move {
             requests.check_open()?;
             requests.admit(context, Need::User).await?;
-            requests.wait_readable(context, None).await?.leases(context, &read)
+            let replica = requests.wait_readable(context, None).await?;
+            replica.leases(context, &read)
         })
     }
 
@@ -179,10 +201,11 @@ impl Service for NodeContext {
         command: ExtendedCommand,
     ) -> ResultFuture<'a, Forecast> {
         let checked = self.requests.check_write(context, Proposal::from_extended(command));
-        Box::pin(checked.map_ok(|(revision, branches)| match branches {
+        Box::pin(checked.map_ok(|DryRun { revision, branches }| match branches {
             Ok(branches) => Forecast::accepted(revision, branches),
             Err(declined) => {
-                Receipt { revision, applied: Applied::Declined(declined) }.into_outcome().into()
+                let receipt = Receipt { revision, applied: Applied::Declined(declined) };
+                Forecast::from(receipt.into_outcome())
             }
         }))
     }
@@ -210,13 +233,17 @@ impl Service for NodeContext {
     }
 
     fn check_position(&self, position: Revision) -> Result<(), Error> {
+        // Without a state, nothing shows that the revision was rolled back.
         let Some(replica) = self.requests.ready_replica() else { return Ok(()) };
-        let checked = read(&replica.state).check_position(position);
-        checked.or_else(|error| replica.check_running(Err(error)))
+        let Err(error) = read(&replica.state).check_position(position) else { return Ok(()) };
+        replica.check_running(Err(error))
     }
 
     fn settings<'a>(&'a self, context: &'a Context<'a>) -> ResultFuture<'a, Arc<Settings>> {
-        Box::pin(async move { Ok(self.cluster_settings(context).await?.released()) })
+        Box::pin(async move {
+            let settings = self.cluster_settings(context).await?;
+            Ok(settings.released())
+        })
     }
 
     fn cluster_settings<'a>(

@@ -1,112 +1,234 @@
-//! The path of every write of a client: after its admission, it becomes one proposal, several steps, or a read.
+//! The path of every write of a client.
+//!
+//! 1. [`Path::of`] decides how the node carries out the operation: as one proposal, in several steps, or as a read.
+//! 2. The node *admits* the write: it checks permissions, rates and limits.
+//! 3. The write waits for its turn if it would disturb other clients.
+//! 4. It takes its path. All paths that change something end in [`RequestHandler::commit`].
+//!
+//! These checks use the state of this node, which may lag. They keep hopeless commands out of the log, and enforce the limits
+//! that may differ between nodes. Whatever all nodes must agree on is decided when the entry is applied.
+
+#![warn(clippy::wildcard_enum_match_arm)]
 
 use bytes::Bytes;
 use remex_command::{Action, Applied, Declined, Op, Proposal, Receipt, Touch};
 use remex_model::auth::{Identity, Need, Rules};
 use remex_model::{
     Context, Error, ErrorCode, Failure, Key, KeyRange, Limits, Origin, Revision, SESSION_ID_MIN,
-    SettingChange, SettingId, Transaction, Write,
+    SettingId, Transaction, Write,
 };
 use remex_state::OperationCounts;
+use tokio::sync::SemaphorePermit;
 
 use crate::requests::cluster_settings::default_value;
 use crate::requests::handler::RequestHandler;
 use crate::requests::tables::Addition;
 use crate::unpoisoned::read;
 
+/// How the node carries out an operation.
+#[derive(Clone, Copy, Debug)]
+enum Path<'a> {
+    /// One proposal, as it is.
+    Commit,
+    /// A transaction without writes, which needs no log entry.
+    Read(&'a Transaction),
+    /// The delete of a range, which this node splits into steps if it is large.
+    RangeDelete(&'a KeyRange),
+    /// The delete of a range whose steps the leader proposes, so that it outlasts this node.
+    QueuedDelete(&'a KeyRange),
+    /// The revoke of a lease, which takes several steps if the lease has many keys.
+    Revoke { lease: u64 },
+    /// The renewal of a lease, which needs a higher cluster version if the lease belongs to another user.
+    Renewal,
+    /// A command that names users or roles, which may need a higher cluster version.
+    Accounts,
+    /// One proposal, in which the default replaces a removed setting.
+    Settings,
+    /// One proposal that only root may send this way.
+    Forget,
+}
+
+impl<'a> Path<'a> {
+    fn of(op: &'a Op) -> Self {
+        match op {
+            Op::Writes { writes, .. } | Op::DeleteStep { writes, .. } => Self::of_writes(writes),
+            Op::Transaction(transaction) if transaction.is_read_only() => Self::Read(transaction),
+            Op::QueueDelete(range) => Self::QueuedDelete(range),
+            Op::Auth(_) | Op::Admin(_) => Self::Accounts,
+            Op::Settings(_) => Self::Settings,
+            Op::Forget(_) => Self::Forget,
+            Op::Irregular(irregular) => Self::of(&irregular.op),
+            Op::Transaction(_)
+            | Op::ContinueDelete { .. }
+            | Op::Update { .. }
+            | Op::Guarded { .. }
+            | Op::Maintenance(_)
+            | Op::Import(_)
+            | Op::Mirror(_)
+            | Op::Backup(_) => Self::Commit,
+        }
+    }
+
+    fn of_writes(writes: &'a [Write]) -> Self {
+        // Several writes are atomic, so they always share one proposal.
+        let [write] = writes else { return Self::Commit };
+        match write {
+            Write::DeleteRange { range } => Self::RangeDelete(range),
+            // The higher ids are client sessions, which have no keys.
+            Write::RevokeLease { lease } if *lease < SESSION_ID_MIN => {
+                Self::Revoke { lease: *lease }
+            }
+            Write::RenewLease { .. } => Self::Renewal,
+            Write::Put { .. }
+            | Write::SetLease { .. }
+            | Write::Delete { .. }
+            | Write::Transaction(_)
+            | Write::GrantLease { .. }
+            | Write::RevokeLease { .. }
+            | Write::Set { .. }
+            | Write::SetFirst { .. }
+            | Write::Auth(_)
+            | Write::Admin(_) => Self::Commit,
+        }
+    }
+
+    /// Returns whether the write must call [`RequestHandler::wait_for_turn`].
+    fn takes_turns(self) -> bool {
+        // Neither proposal changes keys. The leader paces the later steps of a queued delete.
+        !matches!(self, Self::QueuedDelete(_) | Self::Accounts)
+    }
+}
+
+/// What a dry run has found.
+pub(super) struct DryRun {
+    /// The revision of the state that has decided.
+    pub(super) revision: Revision,
+    /// The branches that the write would select, or why it would be declined.
+    pub(super) branches: Result<Vec<bool>, Declined>,
+}
+
 impl RequestHandler {
-    /// Checks a proposal and carries it out. The future of a put is copied several times, so the boxes keep it small.
+    /// Checks a proposal and carries it out.
+    ///
+    /// A future is as large as its largest step, and that of a put is copied several times. So all rare steps are boxed.
     pub(super) async fn write(
         &self,
         context: &Context<'_>,
         mut proposal: Proposal,
     ) -> Result<Receipt, Error> {
-        let (identity, _addition) = self.admit_write(context, &proposal).await?;
-        let op = &proposal.op;
-        if let Op::QueueDelete(range) = op {
-            return Box::pin(self.queue_delete(context, KeyRange::clone(range))).await;
-        }
-        if let Op::Auth(_) | Op::Admin(_) = op.regular() {
-            return Box::pin(self.commit_for_accounts(context, proposal)).await;
-        }
-        if let Some(pause) = self.limits.contested_keys.find_pause(op) {
-            Box::pin(pause.wait(context.deadline)).await;
-        }
-        let _permit = match self.must_measure(op) {
-            true => Box::pin(self.admit_bulk(context, &identity, &proposal)).await?,
-            false => None,
+        let path = Path::of(&proposal.op);
+        // The two guards hold the write's share of common limits until it has a result.
+        let (identity, _addition) = self.admit_write(context, &proposal, path).await?;
+        let _permit = if path.takes_turns() {
+            self.wait_for_turn(context, &identity, &proposal).await?
+        } else {
+            None
         };
-        if let Some(transaction) = op.as_read() {
-            return Box::pin(self.read_transaction(context, op, transaction)).await;
-        }
-        match op.as_writes() {
-            [Write::DeleteRange { range }] => {
+        match path {
+            Path::Read(transaction) => {
+                Box::pin(self.read_transaction(context, &proposal.op, transaction)).await
+            }
+            Path::RangeDelete(range) => {
                 Box::pin(self.delete_range(context, range.clone(), proposal.request_key)).await
             }
-            &[Write::RevokeLease { lease: lease @ ..SESSION_ID_MIN }] => {
+            Path::QueuedDelete(range) => Box::pin(self.queue_delete(context, range.clone())).await,
+            Path::Revoke { lease } => {
                 Box::pin(self.revoke_lease(context, &identity, lease, proposal)).await
             }
-            [Write::RenewLease { .. }] if !identity.is_unrestricted => {
+            // A caller without restrictions may renew any lease in every cluster version.
+            Path::Renewal if !identity.is_unrestricted => {
                 Box::pin(self.renew_lease(context, proposal)).await
             }
-            _ => {
+            Path::Accounts => Box::pin(self.commit_for_accounts(context, proposal)).await,
+            Path::Settings => {
                 unset_to_default(&mut proposal.op);
                 self.commit(context, proposal).await
             }
+            Path::Commit | Path::Renewal | Path::Forget => self.commit(context, proposal).await,
         }
     }
 
-    /// Makes the checks of [`Self::write`] and of the state for a dry run, and proposes nothing. Returns the current revision
-    /// and the result of [`remex_state::State::forecast`].
+    /// Delays a write that would disturb other clients. The caller must keep the permit until the write has a result.
+    async fn wait_for_turn(
+        &self,
+        context: &Context<'_>,
+        identity: &Identity,
+        proposal: &Proposal,
+    ) -> Result<Option<SemaphorePermit<'_>>, Error> {
+        // A patch fails if another write of its key is faster. Without this pause, a patch of a busy key might never succeed.
+        if let Some(pause) = self.limits.contested_keys.find_pause(&proposal.op) {
+            Box::pin(pause.wait(context.deadline)).await;
+        }
+        // A short command can replace or delete much stored data.
+        if !self.must_measure(&proposal.op) {
+            return Ok(None);
+        }
+        Box::pin(self.admit_bulk(context, identity, proposal)).await
+    }
+
+    /// Makes the checks of [`Self::write`] and of the state for a dry run, and proposes nothing.
     pub(super) async fn check_write(
         &self,
         context: &Context<'_>,
         Proposal { op, .. }: Proposal,
-    ) -> Result<(Revision, Result<Vec<bool>, Declined>), Error> {
-        let proposal =
-            Proposal { origin: Some(Box::new(Origin::of(context))), request_key: None, op };
-        let (identity, _addition) = self.admit_write(context, &proposal).await?;
+    ) -> Result<DryRun, Error> {
+        // The state learns the caller only from the origin. A dry run ignores the idempotency key.
+        let origin = Some(Box::new(Origin::of(context)));
+        let proposal = Proposal { origin, request_key: None, op };
+        let path = Path::of(&proposal.op);
+        let (identity, _addition) = self.admit_write(context, &proposal, path).await?;
         let replica = self.wait_readable(context, None).await?;
         if self.must_measure(&proposal.op) {
             self.check_work(context, &identity, &proposal).await?;
         }
-        let forecast = replica.read_in_thread(move |replica| {
+        let reading = replica.read_in_thread(move |replica| {
             let state = read(&replica.state);
-            Ok((state.revision(), state.forecast(&proposal)?))
+            Ok(DryRun { revision: state.revision(), branches: state.forecast(&proposal)? })
         });
-        match forecast.await? {
-            (_, Err(Declined::Failed(Failure::Rejected(error)))) => Err(*error),
-            forecast => Ok(forecast),
+        let dry_run = reading.await?;
+        // The real write also returns a rejection by the rules as an error.
+        if let Err(Declined::Failed(Failure::Rejected(error))) = dry_run.branches {
+            return Err(*error);
         }
+        Ok(dry_run)
     }
 
-    /// Checks permissions, rates and limits. The caller must keep the [`Addition`] until the write has a result.
+    /// Checks permissions, rates and limits. If the write adds settings for prefixes, the [`Addition`] stands for them, and
+    /// the caller must keep it until the write has a result.
     async fn admit_write(
         &self,
         context: &Context<'_>,
         proposal: &Proposal,
+        path: Path<'_>,
     ) -> Result<(Identity, Option<Box<Addition<'_>>>), Error> {
         self.check_open()?;
         let op = &proposal.op;
-        if let Op::Forget(_) = op {
-            // Other users must call `forget`, which limits their share of the erased keys.
+        if matches!(path, Path::Forget) {
+            // Other users must call `Service::forget`, which limits their share of the erased keys.
             Box::pin(self.authorize(context, Need::Root)).await?;
         }
-        // This check keeps forbidden commands out of the log. The check at apply time decides.
+        // The permissions come first, so that a denied request uses up no rate.
         let identity =
             self.authorize_with(context, |rules| self.authorize_op(rules, context, op)).await?;
         let counted = self.limits.quotas.admit_op(context, &identity, op);
         counted.map_err(|error| self.limits.refusals.note(error))?;
-        if let Err(error) = proposal.admit(&self.limits.get()) {
-            let [Write::Delete { key }] = op.as_writes() else { return Err(error) };
-            proposal.admit(&self.limits_for_stored_key(key, error)?)?;
-        }
+        self.check_limits(proposal)?;
+        // The number of prefixes with settings is limited, and so is that of leases. Each user gets only a share.
         let values = op.footprint().filter_map(setting_value).collect();
         let addition = self.admit_prefixes(context, values).await?;
-        if let [Write::GrantLease { lease, .. }, ..] = op.as_writes() {
+        if let Some(Write::GrantLease { lease, .. }) = op.as_writes().first() {
             self.check_lease_share(&identity, *lease)?;
         }
         Ok((identity, addition))
+    }
+
+    /// Checks the sizes and the number of keys and values.
+    fn check_limits(&self, proposal: &Proposal) -> Result<(), Error> {
+        let Err(error) = proposal.admit(&self.limits.get()) else { return Ok(()) };
+        // After an operator has lowered the limit for keys, it must still be possible to delete the longer ones.
+        let [Write::Delete { key }] = proposal.op.as_writes() else { return Err(error) };
+        let relaxed = self.limits_for_stored_key(key, error)?;
+        proposal.admit(&relaxed)
     }
 
     fn authorize_op(
@@ -132,37 +254,41 @@ impl RequestHandler {
             let counts = OperationCounts::of_read(transaction.comparisons.len(), result);
             self.measurements.operations.add(counts);
         }
-        // The rules must be at least as new as the data that was read.
-        self.authorize_op(read(&replica.state).rules(), context, op).and(receipt)
+        // The permission may have been withdrawn since the admission, so rules that are at least as new as the data decide.
+        self.authorize_op(read(&replica.state).rules(), context, op)?;
+        receipt
     }
 
-    /// Returns limits that allow a key which was stored before `max-key-chars` was lowered. Otherwise returns `error`.
+    /// Returns limits that allow a key which was stored before `max-key-chars` was lowered. For any other key, returns
+    /// `error`, with which the current limits have refused it.
     pub(super) fn limits_for_stored_key(&self, key: &Key, error: Error) -> Result<Limits, Error> {
-        if error.code == ErrorCode::KeyTooLong
-            && key.chars() <= Limits::KEY_CHARS_CEILING
-            && let Some(replica) = self.ready_replica()
-            && replica.check_running(read(&replica.state).get(key, None))?.record.is_some()
-        {
-            let limits = Limits::clone(&self.limits.get());
-            return Ok(Limits { key_chars_max: key.chars(), ..limits });
+        // No setting has ever allowed a key above the ceiling.
+        if error.code != ErrorCode::KeyTooLong || key.chars() > Limits::KEY_CHARS_CEILING {
+            return Err(error);
         }
-        Err(error)
+        let Some(replica) = self.ready_replica() else { return Err(error) };
+        let stored = replica.check_running(read(&replica.state).get(key, None))?;
+        if stored.record.is_none() {
+            return Err(error);
+        }
+        let limits = Limits::clone(&self.limits.get());
+        Ok(Limits { key_chars_max: key.chars(), ..limits })
     }
 }
 
-/// Returns the setting and the prefix for which a value is stored.
+/// Returns the setting and the prefix if a touch stores a value for them.
 fn setting_value(touch: Touch<'_>) -> Option<(SettingId, &Bytes)> {
     let Action::Configure(setting, prefix, Some(_)) = touch.action else { return None };
     Some((setting, prefix))
 }
 
-/// Replaces the removal of one setting with its default. Without a stored value, each node would use its own option.
+/// Replaces the removal of one setting for all keys with its default. Without a stored value, each node would use its own
+/// option.
 fn unset_to_default(op: &mut Op) {
     let op = if let Op::Irregular(irregular) = op { &mut irregular.op } else { op };
-    if let Op::Settings(changes) = op
-        && let [SettingChange { setting, prefix, value: value @ None, .. }] = &mut changes[..]
-        && prefix.is_empty()
-    {
-        *value = default_value(*setting);
+    let Op::Settings(changes) = op else { return };
+    let [change] = &mut changes[..] else { return };
+    if change.value.is_none() && change.prefix.is_empty() {
+        change.value = default_value(change.setting);
     }
 }

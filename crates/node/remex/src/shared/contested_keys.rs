@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use remex_command::{Keys, Op};
-use remex_model::Key;
+use remex_state::UpdateAttempt;
 use tokio::sync::watch;
 
 use crate::unpoisoned::lock;
@@ -40,13 +40,13 @@ pub(crate) struct Pause(watch::Receiver<Instant>);
 
 impl ContestedKeys {
     /// Records the [updates](remex_state::AppliedEntry::updates) of a log entry.
-    pub(crate) fn record(&self, updates: &[(Key, bool)]) {
+    pub(crate) fn record(&self, updates: &[UpdateAttempt]) {
         if updates.is_empty() && !self.has_any.load(Relaxed) {
             return;
         }
         let (mut contests, now) = (lock(&self.contests), Instant::now());
         contests.retain(|_, contest| now < *contest.until.borrow() + PAUSE_MAX);
-        for (key, is_refused) in updates {
+        for UpdateAttempt { key, is_refused } in updates {
             if !is_refused {
                 contests.remove(key.as_bytes());
             } else if let Some(Contest { first_refusal, until }) = contests.get(key.as_bytes()) {
@@ -62,8 +62,7 @@ impl ContestedKeys {
 
     /// Returns the pause of a key that the operation may change.
     pub(crate) fn find_pause(&self, op: &Op) -> Option<Pause> {
-        // These were computed from stored values, so a pause would make them fail.
-        if !self.has_any.load(Relaxed) || matches!(op, Op::Update { .. } | Op::Guarded { .. }) {
+        if !self.has_any.load(Relaxed) || is_computed_from_stored_values(op) {
             return None;
         }
         op.footprint().filter(|touch| touch.changes_keys()).find_map(|touch| {
@@ -73,6 +72,27 @@ impl ContestedKeys {
             let is_running = Instant::now() < *until.borrow();
             is_running.then_some(Pause(until))
         })
+    }
+}
+
+/// A pause would make such an operation fail, because the values can change meanwhile.
+fn is_computed_from_stored_values(op: &Op) -> bool {
+    match op {
+        Op::Update { .. } | Op::Guarded { .. } => true,
+        Op::Writes { .. }
+        | Op::DeleteStep { .. }
+        | Op::QueueDelete(_)
+        | Op::ContinueDelete { .. }
+        | Op::Transaction(_)
+        | Op::Settings(_)
+        | Op::Auth(_)
+        | Op::Admin(_)
+        | Op::Maintenance(_)
+        | Op::Import(_)
+        | Op::Mirror(_)
+        | Op::Forget(_)
+        | Op::Backup(_)
+        | Op::Irregular(_) => false,
     }
 }
 

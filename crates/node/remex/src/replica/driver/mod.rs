@@ -3,9 +3,10 @@
 //! The thread has its own runtime, which also receives the messages of the peers. So a message reaches the
 //! replica without a switch to another thread.
 //!
-//! In each iteration, the driver takes all inputs that have arrived, and then writes to disk. The inputs that
+//! The replica does no I/O, so the driver is a loop around it. In each *turn*, it takes all inputs from its inbox and
+//! passes them to the replica, whose outputs go to the [`OutputHandler`]. Then it writes the log. The inputs that
 //! arrive during the write are handled together: they share one log entry, one message for each peer and one
-//! sync.
+//! sync. So batches grow with the load, and no request waits for a timer.
 
 mod log_runner;
 mod outputs;
@@ -23,6 +24,7 @@ use crate::disk::replica_storage::NodeStorage;
 use crate::shared::clock::WallTime;
 use crate::shared::driver_inbox::{DriverInbox, Input, ResponseSender};
 
+/// Runs one generation of the replica.
 pub(crate) struct Driver {
     pub(crate) replica: Replica<NodeStorage, ResponseSender>,
     /// Start of the monotonic clock that the driver passes to the replica.
@@ -41,40 +43,55 @@ impl Driver {
     /// Runs until the replica must stop, and returns what the node does next. The response channels of
     /// unfinished requests close.
     pub(crate) async fn run(mut self) -> Step {
-        match self.run_turns().await.unwrap_or_else(Step::from) {
-            Step::Stop => self.outputs.log.close().map_or_else(Step::from, |()| Step::Stop),
-            next => next,
+        let next = match self.run_turns().await {
+            Ok(step) => step,
+            Err(ending) => Step::from(ending),
+        };
+        // Only an orderly stop marks the log as completely synced. The next start can then tell damage at its end from an
+        // incomplete write.
+        if next == Step::Stop
+            && let Err(ending) = self.outputs.log.close()
+        {
+            return Step::from(ending);
         }
+        next
     }
 
     fn read_clocks(&self, now: Instant) -> Now {
         Now { monotonic: now - self.started, wall_ms: millis(WallTime::now().since_1970()) }
     }
 
+    /// Runs turns until another thread requests a step of the node (`Ok`), or the replica ends by itself (`Err`).
     async fn run_turns(&mut self) -> Result<Step, Ending> {
-        let (mut inputs, mut log_done) = (Vec::new(), self.outputs.log.run()?);
+        let mut inputs = Vec::new();
+        // The result of a log write on this thread, which the next turn gets. The replay may have requested a write.
+        let mut log_done = self.outputs.log.run()?;
         loop {
             let due = self.started + self.replica.wake_at();
             let is_blocked = self.replica.is_blocked();
+            // A finished write may commit entries, so the driver does not wait for other inputs then.
             let deadline = if log_done.is_some() { Instant::now() } else { due };
             // Lets the tasks of the peer connections add the messages that have arrived while the replica was
             // running.
             tokio::task::yield_now().await;
-            let ending = self.inbox.drain(&mut inputs, deadline, is_blocked).await;
-            if let Some(ending) = &ending
-                && !matches!(ending, Step::Stop)
-            {
-                return Ok(ending.clone());
+            let is_last_turn = match self.inbox.drain(&mut inputs, deadline, is_blocked).await {
+                None => false,
+                // A stop still handles the inputs that have arrived. Any other step, such as a repair, begins at once.
+                Some(Step::Stop) => true,
+                Some(step) => return Ok(step),
+            };
+            if let Some(done) = log_done.take() {
+                inputs.push(Input::LogDone(done));
             }
-            inputs.extend(log_done.take().map(Input::LogDone));
+
             let now = Instant::now();
-            let time = self.read_clocks(now);
-            self.replica.turn(time, &mut inputs, &mut self.outputs)?;
+            let clocks = self.read_clocks(now);
+            self.replica.turn(clocks, &mut inputs, &mut self.outputs)?;
             // The log write comes last because it can block. All messages to other members are already sent.
             log_done = self.outputs.log.run()?;
             self.outputs.publish_progress(&self.replica, now, now >= due);
-            if let Some(stopped) = ending {
-                return Ok(stopped);
+            if is_last_turn {
+                return Ok(Step::Stop);
             }
         }
     }

@@ -1,4 +1,8 @@
 //! Handles the outputs of the replica: sends messages and responses, starts jobs, and publishes the status.
+//!
+//! [`OutputHandler`] is the [`Host`] of a real node, and the simulator has another one. The replica calls it on the driver
+//! thread during a turn, so it never waits for another thread: it only fills queues and shared values. The trait describes
+//! when each method is called.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,7 +10,7 @@ use std::sync::mpsc::Sender;
 use std::time::Instant;
 
 use remex_consensus::{Core, Leadership, Marks, Message, Role};
-use remex_model::{Error, ErrorCode, Index, LogTime, NodeId};
+use remex_model::{Error, ErrorCode, Index, LogTime, Membership, NodeId};
 use remex_replica::{
     AppliedEntry, Difference, Ending, EntryEffect, Host, Job, NeededLog, Replica, Response, Space,
     StorageJob,
@@ -40,10 +44,15 @@ const BUFFER_BYTES_KEPT: usize = 256 * 1024;
 /// logs do not contain these lines.
 const WRITES: &str = "remex::writes";
 
+/// Connects the replica to the other parts of the node.
 pub(crate) struct OutputHandler {
+    /// The other members, and the connections to them.
     pub(crate) cluster: Arc<Cluster>,
+    /// What other threads may know about the replica without asking the driver.
     pub(crate) status: Arc<PublishedStatus>,
+    /// Passes changes to the watchers.
     pub(crate) hub: Arc<Hub>,
+    // Requests are checked against these three copies of the replicated state.
     pub(crate) limits: Arc<NodeLimits>,
     pub(crate) rules: Arc<NodeRules>,
     pub(crate) clock: Arc<LogClock>,
@@ -54,12 +63,15 @@ pub(crate) struct OutputHandler {
     pub(crate) recoverable: Index,
     /// The last entry that the replica has applied before its start. The metrics do not count it again.
     pub(crate) replayed: Index,
+    /// The queue of the storage thread.
     pub(crate) jobs: Sender<StorageJob<NodeStorage>>,
     pub(crate) snapshot_server: Arc<SnapshotServer>,
     pub(crate) fetcher: Arc<SnapshotFetcher>,
     pub(crate) snapshot_dir: SnapshotDir,
     pub(crate) measurements: Arc<Measurements>,
+    /// Role, term and leader, as they were last published.
     pub(crate) leadership: Leadership,
+    /// The last known leader. It stays during an election.
     pub(crate) last_leader: Option<NodeId>,
     /// Whether the node keeps no old revisions, because its disk is nearly full.
     pub(crate) drops_history: bool,
@@ -69,18 +81,12 @@ pub(crate) struct OutputHandler {
 
 impl Host<NodeStorage, ResponseSender> for OutputHandler {
     fn publish(&mut self, core: &Core) {
-        // This comes before the entries are applied, so that no client sees more than a recovery restores.
-        if core.applied() > self.recoverable {
-            self.recoverable = core.applied();
-            if !is_only_voter(core.membership(), self.cluster.local_member.id) {
-                self.applied_file.write(core.applied_mark());
-            }
-        }
-        let now = core.leadership();
-        self.status.update(|snapshot| set_positions(snapshot, core));
-        let before = std::mem::replace(&mut self.leadership, now);
-        if before != now {
-            self.log_leadership(before);
+        self.record_recoverable(core);
+        self.status.update(|values| set_positions(values, core));
+        let before = std::mem::replace(&mut self.leadership, core.leadership());
+        if before != self.leadership {
+            self.note_leadership(before);
+            // The vitals are the status message to the other members, which should not wait for its next interval.
             self.cluster.vitals_due.notify_one();
         }
     }
@@ -94,7 +100,8 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
     }
 
     fn send(&mut self, to: NodeId, message: &Message) {
-        frame::append(self.frames.entry(to).or_default(), |out| message.encode(out));
+        let frames = self.frames.entry(to).or_default();
+        frame::append(frames, |out| message.encode(out));
     }
 
     fn deliver(&mut self) {
@@ -103,67 +110,25 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
             if frames.is_empty() {
                 continue;
             }
+            // Raft tolerates lost messages, so those to a node that is no longer a peer are dropped.
             if let Some(peer) = peers.get(to) {
                 peer.sender.send(frames);
             }
             frames.clear();
             frames.shrink_to(BUFFER_BYTES_KEPT);
         }
+        // Watchers are woken here too, so that many entries share one wake-up.
         self.hub.wake();
     }
 
     fn applied(&mut self, applied: &AppliedEntry) {
-        let is_new = applied.entry.index > self.replayed;
         match &applied.effect {
-            EntryEffect::Commands(applied) => {
-                if is_new {
-                    self.measurements.operations.add(applied.operations);
-                }
-                let before = self.status.revision();
-                self.status.set_revision(applied.revision);
-                if let Some(settings) = &applied.settings {
-                    self.limits.apply(settings);
-                }
-                for change in &applied.changes {
-                    let bytes = change.record.as_ref().map_or(0, |it| it.value.bytes.len());
-                    self.limits.large_values.add(change.key.as_bytes(), bytes);
-                }
-                self.limits.contested_keys.record(&applied.updates);
-                // Watchers must see new rules before the changes that follow them.
-                if let Some(rules) = &applied.rules {
-                    self.rules.advance(rules, self.clock.now());
-                }
-                self.hub.publish(&applied.changes);
-                // An import has skipped revisions.
-                if applied.changes.last().map_or(before, |it| it.revision) < applied.revision {
-                    self.hub.restart(applied.revision);
-                }
-                if tracing::enabled!(target: WRITES, Level::DEBUG) {
-                    applied.changes.iter().for_each(log_write);
-                }
-            }
+            EntryEffect::Commands(commands) => self.publish_commands(applied.entry.index, commands),
             EntryEffect::Membership(AppliedMembership { membership, accepted: Ok(()), .. }) => {
-                // A change of the voters takes two entries in the Raft log (joint consensus, Raft paper §6).
-                // The node reports the change only once, after the second entry.
-                if !membership.is_joint() {
-                    let members = membership.members();
-                    let members: Vec<String> = members
-                        .map(|(member, role)| format!("{} ({role:?})", member.name))
-                        .collect();
-                    tracing::info!(
-                        target: LOG_TARGET,
-                        members = %members.join(", "), "membership changed"
-                    );
-                }
-                if membership.was_removed(self.cluster.local_member.id) {
-                    tracing::warn!(
-                        target: LOG_TARGET,
-                        "this node was removed from the cluster; it stops serving requests"
-                    );
-                }
-                self.cluster.update(membership);
+                self.publish_membership(membership);
             }
-            EntryEffect::Membership(_) => {}
+            // An invalid change leaves the membership as it is.
+            EntryEffect::Membership(AppliedMembership { accepted: Err(_), .. }) => {}
         }
     }
 
@@ -203,26 +168,14 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
     }
 
     fn measured(&mut self, space: &Space) {
-        if std::mem::replace(&mut self.drops_history, space.drops_history) != space.drops_history {
-            let free_bytes = space.disk.free_bytes;
-            match space.drops_history {
-                true => tracing::warn!(
-                    target: LOG_TARGET,
-                    free_bytes,
-                    "disk is nearly full; this node keeps no history, and accepts puts only if \
-                     the leader has disk space"
-                ),
-                false => {
-                    tracing::info!(
-                        target: LOG_TARGET,
-                        free_bytes, "disk space is free again; this node accepts puts"
-                    );
-                }
-            }
+        if self.drops_history != space.drops_history {
+            self.drops_history = space.drops_history;
+            log_disk_state(space);
         }
         self.status.set_free_space(space.available_bytes);
-        self.status.update(|snapshot| {
-            (snapshot.disk, snapshot.missing_bytes) = (space.disk, space.missing_bytes);
+        self.status.update(|values| {
+            values.disk = space.disk;
+            values.missing_bytes = space.missing_bytes;
         });
     }
 
@@ -236,6 +189,7 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
 
     fn state_differs(&mut self, difference: &Difference) {
         self.measurements.state_mismatches.add();
+        // If the state of this node is the wrong one, the replica ends and reports that itself.
         if let Difference::Theirs { index, member } = difference {
             let member = self.cluster.name(*member);
             tracing::error!(
@@ -247,8 +201,75 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
 }
 
 impl OutputHandler {
-    /// Publishes the commit index and the other log positions. At each tick of the Raft clock, also publishes
-    /// values that are expensive to compute.
+    /// Writes down which entries are about to be applied. The log alone would not show after a crash that they were
+    /// committed, and clients could then read older data than they have already seen.
+    fn record_recoverable(&mut self, core: &Core) {
+        if core.applied() <= self.recoverable {
+            return;
+        }
+        self.recoverable = core.applied();
+        // The only voter needs no record, because it commits its whole log again without any other node.
+        if !is_only_voter(core.membership(), self.cluster.local_member.id) {
+            self.applied_file.write(core.applied_mark());
+        }
+    }
+
+    /// Passes the effects of an entry with commands to the metrics, the checks of requests, and the watchers.
+    fn publish_commands(&self, index: Index, applied: &remex_state::AppliedEntry) {
+        if index > self.replayed {
+            self.measurements.operations.add(applied.operations);
+        }
+        let revision_before = self.status.revision();
+        self.status.set_revision(applied.revision);
+        if let Some(settings) = &applied.settings {
+            self.limits.apply(settings);
+        }
+        // Replacing a large value is much work, so requests want to know such keys without reading them.
+        for change in &applied.changes {
+            let bytes = change.record.as_ref().map_or(0, |record| record.value.bytes.len());
+            self.limits.large_values.add(change.key.as_bytes(), bytes);
+        }
+        self.limits.contested_keys.record(&applied.updates);
+        // The rules come before the changes, or a watcher could get a change after it has lost its permission.
+        if let Some(rules) = &applied.rules {
+            self.rules.advance(rules, self.clock.now());
+        }
+        self.hub.publish(&applied.changes);
+        // An import can skip revisions. No change tells the watchers of that, so they must consult the history.
+        let last_published =
+            applied.changes.last().map_or(revision_before, |change| change.revision);
+        if last_published < applied.revision {
+            self.hub.restart(applied.revision);
+        }
+        if tracing::enabled!(target: WRITES, Level::DEBUG) {
+            applied.changes.iter().for_each(log_write);
+        }
+    }
+
+    /// Logs a new membership, and adapts the peers to it.
+    fn publish_membership(&self, membership: &Arc<Membership>) {
+        // A change of the voters takes two entries in the Raft log (joint consensus, Raft paper §6).
+        // The node reports the change only once, after the second entry.
+        if !membership.is_joint() {
+            let members = membership.members();
+            let members: Vec<String> =
+                members.map(|(member, role)| format!("{} ({role:?})", member.name)).collect();
+            tracing::info!(
+                target: LOG_TARGET,
+                members = %members.join(", "), "membership changed"
+            );
+        }
+        if membership.was_removed(self.cluster.local_member.id) {
+            tracing::warn!(
+                target: LOG_TARGET,
+                "this node was removed from the cluster; it stops serving requests"
+            );
+        }
+        self.cluster.update(membership);
+    }
+
+    /// Publishes the log positions and the load of the replica after a turn. Values that are expensive to compute follow
+    /// only at each tick of the Raft clock.
     pub(super) fn publish_progress(
         &self,
         replica: &Replica<NodeStorage, ResponseSender>,
@@ -256,46 +277,56 @@ impl OutputHandler {
         at_tick: bool,
     ) {
         let core = replica.core();
-        let progress = at_tick.then(|| core.progress());
-        // A blocked replica handles no acknowledgements.
-        if let Some(progress) = progress.as_ref().filter(|_| !replica.is_blocked()) {
-            self.cluster.record_progress(progress, core.last_index(), now);
-        }
-        let is_crowded = at_tick.then(|| replica.is_crowded());
-        self.status.update(|snapshot| {
-            set_positions(snapshot, core);
-            if let Some(is_crowded) = is_crowded.filter(|now| *now != snapshot.is_crowded) {
-                snapshot.is_crowded = is_crowded;
-                self.cluster.vitals_due.notify_one();
+        let mut progress = None;
+        let mut is_crowded = None;
+        if at_tick {
+            let of_members = core.progress();
+            // A blocked replica handles no acknowledgements, so all members would seem to lag.
+            if !replica.is_blocked() {
+                self.cluster.record_progress(&of_members, core.last_index(), now);
             }
-            (snapshot.waits_for_space, snapshot.turned_at) = (replica.waits_for_space(), Some(now));
-            snapshot.pending = replica.pending() as u64;
-            snapshot.buffer_bytes = replica.buffer_bytes() as u64;
-            snapshot.write_pause = replica.write_pause();
-            (snapshot.log_first, snapshot.log_bytes) = replica.log_extent();
-            snapshot.blocked_since =
-                replica.is_blocked().then(|| snapshot.blocked_since.unwrap_or_else(Instant::now));
+            progress = Some(of_members);
+            is_crowded = Some(replica.is_crowded());
+        }
+        self.status.update(|values| {
+            set_positions(values, core);
+            set_load(values, replica, now);
             if let Some(progress) = progress {
-                snapshot.progress = progress;
+                values.progress = progress;
+            }
+            // The other members delay their large commands while the write buffer of this node is crowded.
+            if let Some(is_crowded) = is_crowded
+                && is_crowded != values.is_crowded
+            {
+                values.is_crowded = is_crowded;
+                self.cluster.vitals_due.notify_one();
             }
         });
         if at_tick {
-            let mut was_full = false;
-            self.cluster.update_vitals(|vitals| {
-                was_full = vitals.disk.full;
-                replica.report(vitals);
-            });
-            // The other members must stop forwarding puts to a leader with a full disk at once.
-            if was_full != replica.space().disk.full {
-                self.cluster.vitals_due.notify_one();
-            }
-            self.status.set_refuses_puts(replica.refuses_puts());
+            self.publish_vitals(replica);
         }
     }
 
-    fn log_leadership(&mut self, before: Leadership) {
+    /// Updates the status message to the other members.
+    fn publish_vitals(&self, replica: &Replica<NodeStorage, ResponseSender>) {
+        let mut was_full = false;
+        self.cluster.update_vitals(|vitals| {
+            was_full = vitals.disk.full;
+            replica.report(vitals);
+        });
+        // The other members must stop forwarding puts to a leader with a full disk at once.
+        if was_full != replica.space().disk.full {
+            self.cluster.vitals_due.notify_one();
+        }
+        self.status.set_refuses_puts(replica.refuses_puts());
+    }
+
+    /// Counts and logs a change of the role, the term or the leader.
+    fn note_leadership(&mut self, before: Leadership) {
         let Leadership { role, term, leader } = self.leadership;
-        if leader.is_some_and(|leader| self.last_leader.replace(leader) != Some(leader)) {
+        // If the same node wins again, the leader has not changed.
+        if leader.is_some() && leader != self.last_leader {
+            self.last_leader = leader;
             self.measurements.leader_changes.add();
         }
         match (role, leader) {
@@ -346,16 +377,53 @@ impl OutputHandler {
     }
 }
 
-fn set_positions(snapshot: &mut StatusValues, core: &Core) {
-    snapshot.leadership = core.leadership();
-    snapshot.commit = core.commit();
-    snapshot.applied = core.applied();
-    snapshot.last = core.last_index();
+fn set_positions(values: &mut StatusValues, core: &Core) {
+    values.leadership = core.leadership();
+    values.commit = core.commit();
+    values.applied = core.applied();
+    values.last = core.last_index();
+}
+
+fn set_load(
+    values: &mut StatusValues,
+    replica: &Replica<NodeStorage, ResponseSender>,
+    now: Instant,
+) {
+    values.turned_at = Some(now);
+    values.waits_for_space = replica.waits_for_space();
+    values.pending = replica.pending() as u64;
+    values.buffer_bytes = replica.buffer_bytes() as u64;
+    values.write_pause = replica.write_pause();
+    (values.log_first, values.log_bytes) = replica.log_extent();
+    if replica.is_blocked() {
+        values.blocked_since.get_or_insert_with(Instant::now);
+    } else {
+        values.blocked_since = None;
+    }
+}
+
+/// Logs that the node has begun or ceased to drop its history.
+fn log_disk_state(space: &Space) {
+    let free_bytes = space.disk.free_bytes;
+    if space.drops_history {
+        tracing::warn!(
+            target: LOG_TARGET,
+            free_bytes,
+            "disk is nearly full; this node keeps no history, and accepts puts only if \
+             the leader has disk space"
+        );
+    } else {
+        tracing::info!(
+            target: LOG_TARGET,
+            free_bytes, "disk space is free again; this node accepts puts"
+        );
+    }
 }
 
 /// Logs the key of a write, but not its value.
 fn log_write(change: &Change) {
-    let (key, revision) = (String::from_utf8_lossy(change.key.as_bytes()), change.revision);
+    let key = String::from_utf8_lossy(change.key.as_bytes());
+    let revision = change.revision;
     let done = if change.record.is_some() { "set" } else { "deleted" };
     tracing::debug!(target: WRITES, key = &*key, %revision, "{done}");
 }

@@ -1,4 +1,12 @@
 //! Fetches snapshots from other members.
+//!
+//! The leader deletes old log entries. A member that still needs them gets a snapshot instead: the whole state as one file.
+//! The leader only tells it so, and the member downloads the file over a connection of its own, so that the transfer does not
+//! delay Raft's messages.
+//!
+//! [`SnapshotFetcher`] chooses the source and repeats failed attempts, and [`fetch`] makes one attempt. An interrupted
+//! download continues where it has stopped, even after a restart. A complete file is verified and marked for installation.
+//! The replica then restarts, and its recovery installs the file.
 
 use std::collections::VecDeque;
 use std::fs::{File, OpenOptions};
@@ -36,19 +44,34 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// Number of reasons for failed attempts that are remembered, so that they are not logged again.
 const REASONS_MAX: usize = 8;
 
-/// The kind of the error if the other member has no snapshot.
+/// The kind of the error of [`fetch`] if the other member has no snapshot.
 const NO_SNAPSHOT: io::ErrorKind = io::ErrorKind::ResourceBusy;
+
+/// The snapshot that the replica needs.
+#[derive(Clone, Copy, Debug)]
+struct Request {
+    /// The member that has offered it.
+    leader: NodeId,
+    /// An entry that it must contain.
+    at_least: Index,
+}
+
+/// The member from which one attempt fetches.
+struct Source {
+    id: NodeId,
+    address: String,
+}
 
 /// Fetches a snapshot when this node lags too far behind the leader.
 #[derive(Debug, Default)]
 pub(crate) struct SnapshotFetcher {
-    requested: watch::Sender<Option<(NodeId, Index)>>,
+    requested: watch::Sender<Option<Request>>,
 }
 
 impl SnapshotFetcher {
-    /// Requests a snapshot that contains the entry `index` from the member `from`.
-    pub(crate) fn request(&self, from: NodeId, index: Index) {
-        self.requested.send_replace(Some((from, index)));
+    /// Requests a snapshot that contains the entry `at_least`. This replaces an earlier request.
+    pub(crate) fn request(&self, leader: NodeId, at_least: Index) {
+        self.requested.send_replace(Some(Request { leader, at_least }));
     }
 
     /// Cancels the request for a snapshot. A download that has already started continues.
@@ -66,37 +89,43 @@ impl SnapshotFetcher {
     ) {
         let mut requested = self.requested.subscribe();
         let mut failure_log = FailureLog::default();
-        // The last member that failed to send a snapshot. The leader counts only if it has no snapshot, for example
-        // because of its disk space. After other errors, the download from the leader can continue.
-        let mut without_snapshot = None;
+        // The last member that could not send a snapshot.
+        let mut failed_source = None;
         loop {
-            let now = *requested.borrow_and_update();
-            let source = now.and_then(|(leader, index)| {
-                let from =
-                    without_snapshot.and_then(|id| next_source(&cluster, id)).unwrap_or(leader);
-                let peer = cluster.peers().get(&from).cloned()?;
-                Some((from, from == leader, index, peer.info().member.peer_address))
-            });
-            let Some((from, is_leader, index, address)) = source else {
-                (failure_log, without_snapshot) = (FailureLog::default(), None);
+            let request = *requested.borrow_and_update();
+            let source =
+                request.and_then(|request| choose_source(&cluster, request.leader, failed_source));
+            let (Some(request), Some(source)) = (request, source) else {
+                // There is nothing to do until the next request, which starts without the failures of this one.
+                failure_log = FailureLog::default();
+                failed_source = None;
                 cluster.set_snapshot_wait(None);
                 if requested.changed().await.is_err() {
                     return;
                 }
                 continue;
             };
-            let (handshake, name) =
-                (Handshake { purpose: Purpose::Fetch, ..cluster.handshake() }, cluster.name(from));
+            let name = cluster.name(source.id);
             let local = &cluster.local_member.name;
-            if failure_log.since.is_none() {
+            if failure_log.is_empty() {
                 cluster.set_snapshot_wait(Some(Obstacle::needs_snapshot(local)));
                 tracing::info!(
                     target: LOG_TARGET,
-                    from = %name, %index, "this node lags too far behind the leader, fetching a snapshot"
+                    from = %name, index = %request.at_least, "this node lags too far behind the leader, fetching a snapshot"
                 );
             }
+
+            let handshake = Handshake { purpose: Purpose::Fetch, ..cluster.handshake() };
             let target = (&directory, &snapshot_dir);
-            match fetch(&cluster.security, &address, Some(&name), &handshake, index, target).await {
+            let fetching = fetch(
+                &cluster.security,
+                &source.address,
+                Some(&name),
+                &handshake,
+                request.at_least,
+                target,
+            );
+            match fetching.await {
                 Ok(index) => {
                     tracing::info!(target: LOG_TARGET, from = %name, %index, "fetched a snapshot");
                     failure_log = FailureLog::default();
@@ -104,35 +133,30 @@ impl SnapshotFetcher {
                     inbox.push(Input::SnapshotFetched { index });
                 }
                 Err(error) => {
-                    if !is_leader || error.kind() == NO_SNAPSHOT {
-                        without_snapshot = Some(from);
+                    // The leader loses its turn only if it has no snapshot, for example because of its disk space. After
+                    // other errors, the download from the leader can continue where it has stopped.
+                    if source.id != request.leader || error.kind() == NO_SNAPSHOT {
+                        failed_source = Some(source.id);
                     }
                     let reason = format!("{name}: {error}");
-                    cluster.set_snapshot_wait(Some(describe_failure(
-                        local,
-                        &reason,
-                        &snapshot_dir,
-                    )));
-                    match failure_log.record(&reason, Instant::now()) {
-                        Report::None => {}
-                        Report::Interruption => {
-                            tracing::info!(
-                                target: LOG_TARGET,
-                                %reason, "fetching a snapshot was interrupted, still retrying"
-                            );
-                        }
-                        Report::Warning => {
-                            tracing::warn!(
-                                target: LOG_TARGET,
-                                %reason, "cannot fetch a snapshot, still retrying"
-                            );
-                        }
-                    }
+                    let obstacle = describe_failure(local, &reason, &snapshot_dir);
+                    cluster.set_snapshot_wait(Some(obstacle));
+                    failure_log.record(&reason, Instant::now()).log(&reason);
                     tokio::time::sleep(PAUSE).await;
                 }
             }
         }
     }
+}
+
+/// Returns the leader, or after a failure the next connected member. Returns `None` if the leader is not a known peer.
+fn choose_source(cluster: &Cluster, leader: NodeId, failed: Option<NodeId>) -> Option<Source> {
+    let id = match failed {
+        Some(failed) => next_source(cluster, failed).unwrap_or(leader),
+        None => leader,
+    };
+    let address = cluster.peers().get(&id)?.info().member.peer_address;
+    Some(Source { id, address })
 }
 
 /// Returns why the node `local` has no snapshot after an attempt that failed for `reason`.
@@ -149,15 +173,23 @@ fn describe_failure(local: &str, reason: &str, snapshot_dir: &SnapshotDir) -> Ob
 fn next_source(cluster: &Cluster, previous: NodeId) -> Option<NodeId> {
     let peers = cluster.peers();
     let connected = peers.values().filter(|peer| cluster.is_alive(peer)).map(|peer| peer.id);
+    // `false` sorts first, so the higher ids come before the others.
     connected.min_by_key(|&id| (id <= previous, id))
 }
 
 /// The failed attempts to fetch a snapshot since the last success. They decide what is logged.
 #[derive(Debug, Default)]
 struct FailureLog {
+    /// The time of the first failure.
     since: Option<Instant>,
-    /// The latest reasons, and whether each was logged as a warning. Members with different reasons may take turns.
-    reasons: VecDeque<(String, bool)>,
+    /// The latest reasons, newest first. One is not enough, because members with different reasons may take turns.
+    reasons: VecDeque<LoggedReason>,
+}
+
+#[derive(Debug)]
+struct LoggedReason {
+    text: String,
+    is_warned: bool,
 }
 
 /// What to log about a failed attempt to fetch a snapshot.
@@ -171,17 +203,41 @@ enum Report {
     Warning,
 }
 
-impl FailureLog {
-    fn record(&mut self, reason: &str, now: Instant) -> Report {
-        let lasts = now.duration_since(*self.since.get_or_insert(now)) >= START_MAX;
-        let known = self.reasons.iter().position(|(known, _)| known == reason);
-        let is_warned = known.and_then(|at| self.reasons.remove(at)).is_some_and(|known| known.1);
-        self.reasons.push_front((reason.to_owned(), lasts));
-        self.reasons.truncate(REASONS_MAX);
-        if lasts && !is_warned {
-            return Report::Warning;
+impl Report {
+    fn log(self, reason: &str) {
+        match self {
+            Self::None => {}
+            Self::Interruption => tracing::info!(
+                target: LOG_TARGET,
+                %reason, "fetching a snapshot was interrupted, still retrying"
+            ),
+            Self::Warning => tracing::warn!(
+                target: LOG_TARGET,
+                %reason, "cannot fetch a snapshot, still retrying"
+            ),
         }
-        if known.is_none() { Report::Interruption } else { Report::None }
+    }
+}
+
+impl FailureLog {
+    fn is_empty(&self) -> bool {
+        self.since.is_none()
+    }
+
+    /// Adds a failure. Each reason is reported once when it appears, and once more if the failures last.
+    fn record(&mut self, reason: &str, now: Instant) -> Report {
+        let since = *self.since.get_or_insert(now);
+        let is_lasting = now.duration_since(since) >= START_MAX;
+        let position = self.reasons.iter().position(|known| known.text == reason);
+        let earlier = position.and_then(|position| self.reasons.remove(position));
+        self.reasons.push_front(LoggedReason { text: reason.to_owned(), is_warned: is_lasting });
+        self.reasons.truncate(REASONS_MAX);
+        match earlier {
+            None if is_lasting => Report::Warning,
+            None => Report::Interruption,
+            Some(earlier) if is_lasting && !earlier.is_warned => Report::Warning,
+            Some(_) => Report::None,
+        }
     }
 }
 
@@ -189,6 +245,7 @@ impl FailureLog {
 /// verifies the file, and marks it for installation. Returns the index of the snapshot. Fetches nothing if
 /// the disk has no space to install the snapshot.
 ///
+/// `expected` is the name of the member at `address`, if it is known.
 /// If the other node refuses the connection of this node, the error contains its
 /// [`Refusal`](crate::peers::protocol::handshake::Refusal).
 pub(crate) async fn fetch(
@@ -199,26 +256,31 @@ pub(crate) async fn fetch(
     at_least: Index,
     (directory, snapshot_dir): (&Arc<Directory>, &SnapshotDir),
 ) -> io::Result<Index> {
+    // If the last snapshot did not fit, the other member should not prepare another one for nothing.
     if let Some(refused_bytes) = snapshot_dir.refused_bytes() {
         check_space(directory, snapshot_dir, refused_bytes).await?;
     }
     let Connection { mut stream, mut buffer, .. } =
         connect(security, address, expected, handshake, SNAPSHOT_SILENCE_MAX).await?;
+
+    // The request names the incomplete file. If the other member still has that snapshot, it sends only the rest.
     let mut part = blocking(snapshot_dir, PartialSnapshot::open).await?;
     let mut receiver = SnapshotReceiver::new(at_least, (part.sha256, part.bytes));
-    frame::within(
-        SNAPSHOT_SILENCE_MAX,
-        frame::write(&mut stream, |out| receiver.request().encode(out)),
-    )
-    .await?;
-    let payload = next(&mut stream, &mut buffer).await?;
+    let sending = frame::write(&mut stream, |out| receiver.request().encode(out));
+    frame::within(SNAPSHOT_SILENCE_MAX, sending).await?;
+    let payload = read_frame(&mut stream, &mut buffer).await?;
     let offer = SnapshotOffer::decode(payload).map_err(io::Error::other)?;
-    let kind = if let SnapshotOffer::None(_) = offer { NO_SNAPSHOT } else { io::ErrorKind::Other };
-    let continues = receiver.accept(offer).map_err(|error| io::Error::new(kind, error))?;
+    let error_kind =
+        if matches!(offer, SnapshotOffer::None(_)) { NO_SNAPSHOT } else { io::ErrorKind::Other };
+    let continues = receiver.accept(offer).map_err(|error| io::Error::new(error_kind, error))?;
+
     let SnapshotInfo { index, sha256, bytes, .. } = receiver.info();
-    let fits = check_space(directory, snapshot_dir, bytes).await;
-    snapshot_dir.set_refused(fits.is_err().then_some(bytes));
-    fits?;
+    if let Err(error) = check_space(directory, snapshot_dir, bytes).await {
+        snapshot_dir.set_refused(Some(bytes));
+        return Err(error);
+    }
+    snapshot_dir.set_refused(None);
+
     if continues {
         tracing::info!(
             target: LOG_TARGET,
@@ -230,7 +292,7 @@ pub(crate) async fn fetch(
         part = blocking(snapshot_dir, move |dir| PartialSnapshot::create(dir, sha256)).await?;
     }
     while !receiver.is_complete() {
-        let chunk = next(&mut stream, &mut buffer).await?;
+        let chunk = read_frame(&mut stream, &mut buffer).await?;
         let offset = receiver.receive(chunk.len()).map_err(io::Error::other)?;
         let file = Arc::clone(&part.file);
         let writing = tokio::task::spawn_blocking(move || file.write_all_at(&chunk, offset));
@@ -250,16 +312,17 @@ async fn check_space(
     let directory = Arc::clone(directory);
     let check = move |snapshot_dir: &SnapshotDir| {
         // The new download continues or replaces the incomplete one, whose space counts as free.
-        let partial = snapshot_dir.parts()?.into_iter().map(|(path, _)| path.metadata());
-        let partial_bytes = partial.map(|found| found.map(|found| found.len()));
-        let partial_bytes: u64 = partial_bytes.sum::<io::Result<_>>()?;
+        let mut partial_bytes = 0;
+        for (path, _) in snapshot_dir.parts()? {
+            partial_bytes += path.metadata()?.len();
+        }
         replica_storage::check_space(&directory, bytes, bytes.saturating_sub(partial_bytes))
     };
     blocking(snapshot_dir, check).await
 }
 
 /// Reads the next frame that is not empty. The other node sends empty frames while it prepares the snapshot.
-async fn next(stream: &mut Stream, buffer: &mut BytesMut) -> io::Result<bytes::Bytes> {
+async fn read_frame(stream: &mut Stream, buffer: &mut BytesMut) -> io::Result<bytes::Bytes> {
     loop {
         let payload =
             frame::within(SNAPSHOT_SILENCE_MAX, frame::read(stream, buffer, CHUNK_BYTES)).await?;
@@ -269,6 +332,7 @@ async fn next(stream: &mut Stream, buffer: &mut BytesMut) -> io::Result<bytes::B
     }
 }
 
+/// Runs file operations on another thread, because they would block the other tasks of this one.
 async fn blocking<T: Send + 'static>(
     snapshot_dir: &SnapshotDir,
     work: impl FnOnce(&SnapshotDir) -> io::Result<T> + Send + 'static,
@@ -289,6 +353,7 @@ impl PartialSnapshot {
     /// be wrong. The digest detects that, and the download starts again.
     fn open(snapshot_dir: &SnapshotDir) -> io::Result<Self> {
         let Some((path, sha256)) = snapshot_dir.parts()?.into_iter().next() else {
+            // No snapshot has this digest, so the other member sends its whole file.
             return Self::create(snapshot_dir, [0; 32]);
         };
         let file = OpenOptions::new().read(true).write(true).open(path)?;

@@ -1,6 +1,9 @@
 //! [`Status`]: the error of an RPC, with the codes and the texts of etcd.
 //!
 //! Clients compare these texts, so nothing is ever added to one. An error that etcd does not have gets the text of Remex.
+//!
+//! The code and the text also decide whether a client sends its request again. So the conversion from an [`Error`] of the store
+//! never reports a write that may have been applied as refused.
 #![warn(clippy::wildcard_enum_match_arm)]
 
 use std::borrow::Cow;
@@ -33,6 +36,7 @@ pub enum Code {
 }
 
 impl Code {
+    /// All codes, each at the position of its number.
     pub(crate) const ALL: [Self; 17] = [
         Self::Ok,
         Self::Canceled,
@@ -88,11 +92,14 @@ pub struct Status {
     origin: Origin,
 }
 
+/// Where a status comes from. The transport decides on this, and clients never see it.
 #[derive(Clone, Copy, Debug)]
 enum Origin {
+    /// A check of this API.
     Rpc,
+    /// An error of the store with this code.
     Store(ErrorCode),
-    /// The response needs this number of bytes.
+    /// A failed reservation for a response that needs this number of bytes.
     Memory(usize),
 }
 
@@ -104,6 +111,7 @@ impl PartialEq for Status {
 
 impl Eq for Status {}
 
+/// Defines a constant of [`Status`] for each line `NAME = Code "text";`. The text gets etcd's prefix.
 macro_rules! etcd_errors {
     ($($name:ident = $code:ident $text:literal;)*) => {
         impl Status {
@@ -178,6 +186,7 @@ impl Status {
         Self { code, message: message.into().into(), origin: Origin::Rpc }
     }
 
+    /// Like [`Status::new`], without an allocation.
     pub(crate) const fn fixed(code: Code, message: &'static str) -> Self {
         Self { code, message: Cow::Borrowed(message), origin: Origin::Rpc }
     }
@@ -216,7 +225,7 @@ impl Status {
         if let Origin::Store(code) = self.origin { Some(code) } else { None }
     }
 
-    /// See [`Status::needs_memory`].
+    /// Returns the memory for which the request must wait, if the status comes from [`Status::needs_memory`].
     pub(crate) fn needed_bytes(&self) -> Option<usize> {
         if let Origin::Memory(bytes) = self.origin { Some(bytes) } else { None }
     }
@@ -233,22 +242,33 @@ impl Status {
     /// [`Status::NO_LEADER`], which etcd sends only to a stream that requires a leader.
     pub(crate) fn resumable(error: &Error) -> Self {
         let status = Self::from(error.clone());
-        let is_resumable = status.code == Code::Unavailable && status != Self::NO_LEADER;
-        if is_resumable { status } else { Self::described(Code::Unavailable, error) }
+        if status.code == Code::Unavailable && status != Self::NO_LEADER {
+            return status;
+        }
+        Self::described(Code::Unavailable, error)
     }
+}
+
+/// Returns the code that a client gets for an error.
+fn code_for_client(error: &Error) -> ErrorCode {
+    use ErrorCode as E;
+    // Clients take these errors as a proof that nothing was written, and send the request again. So if the write may have
+    // been applied, they get a timeout, which promises nothing.
+    let is_refusal = matches!(
+        error.code,
+        E::Unauthenticated | E::Overloaded | E::RateLimited | E::NoLeader | E::NotReady
+    );
+    if is_refusal && error.effect != Effect::None {
+        return E::Timeout;
+    }
+    error.code
 }
 
 impl From<Error> for Status {
     fn from(error: Error) -> Self {
         use ErrorCode as E;
         let described = |code| Self::described(code, &error);
-        // Clients take these errors as a proof that nothing was written, and send the request again.
-        let is_refusal = matches!(
-            error.code,
-            E::Unauthenticated | E::Overloaded | E::RateLimited | E::NoLeader | E::NotReady
-        );
-        let cause =
-            if is_refusal && error.effect != Effect::None { E::Timeout } else { error.code };
+        let cause = code_for_client(&error);
         let status = match cause {
             E::Unauthenticated => Self::INVALID_TOKEN,
             E::Denied => Self::PERMISSION_DENIED,

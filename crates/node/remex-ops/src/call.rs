@@ -1,4 +1,11 @@
 //! [`Call`]: the service, the caller and the deadline of a request.
+//!
+//! The server creates one `Call` for each request, and the handlers of all APIs reach the store through it. Most methods
+//! build a [`Context`], call the method of [`Service`] with the same name, and wait for it with [`within`]. So no handler can
+//! forget the caller or the deadline.
+//!
+//! The service should report a timeout itself, because only it knows whether a write was proposed. The timeouts here are the
+//! fallback: a late read can be repeated, and a late write has an unknown effect.
 
 use std::fmt::Debug;
 use std::net::SocketAddr;
@@ -41,9 +48,11 @@ pub struct Call {
     service: Arc<dyn Service>,
     caller: Caller,
     deadline: Deadline,
+    // These three become the fields of `Context` with the same names.
     address: Option<SocketAddr>,
     request_id: Bytes,
     is_follow_up: bool,
+    /// See [`Call::with_write_check`].
     write_check: Option<Arc<dyn WriteCheck>>,
 }
 
@@ -147,7 +156,10 @@ impl Call {
     /// # Errors
     /// Returns the refusal of [`Call::with_write_check`].
     pub fn check_writable(&self) -> Result<(), Error> {
-        self.write_check.as_deref().map_or(Ok(()), WriteCheck::check)
+        match &self.write_check {
+            Some(write_check) => write_check.check(),
+            None => Ok(()),
+        }
     }
 
     /// Reads one key.
@@ -193,7 +205,8 @@ impl Call {
 
     /// Reads a page of a scan. Each page has the full timeout, so only the client limits the time for a large range.
     pub(crate) async fn next_page(&self, scanner: &mut dyn Scanner) -> Result<ScanPage, Error> {
-        within(self.deadline_in(self.deadline.timeout), scanner.next(), || self.late_read()).await
+        let deadline = self.deadline_in(self.deadline.timeout);
+        within(deadline, scanner.next(), || self.late_read()).await
     }
 
     /// Reads leases.
@@ -266,23 +279,15 @@ impl Call {
         wants_previous: bool,
     ) -> Result<Outcome, Error> {
         self.check_writable()?;
-        let has_steps = matches!(
-            command.writes[..],
-            [Write::DeleteRange { .. } | Write::RevokeLease { lease: ..SESSION_ID_MIN }]
-        );
-        let is_read = matches!(&command.writes[..],
-            [Write::Transaction(transaction)] if transaction.is_read_only());
+        let has_steps = may_have_steps(&command);
+        let is_read = is_read_only(&command);
         let context = Context { wants_previous, ..self.context() };
         let write = self.service.write(&context, command);
         if has_steps {
             return self.wait_for_steps(write).await;
         }
-        within(
-            context.deadline,
-            write,
-            || if is_read { self.late_read() } else { self.late_write() },
-        )
-        .await
+        let late = || if is_read { self.late_read() } else { self.late_write() };
+        within(context.deadline, write, late).await
     }
 
     /// Executes [`ExtendedCommand::queued_delete`].
@@ -290,9 +295,12 @@ impl Call {
         self.check_writable()?;
         let context = self.context();
         let write = self.service.write_extended(&context, ExtendedCommand::queued_delete(range));
-        Self::written(self.wait_for_steps(write).await?)
+        let outcome = self.wait_for_steps(write).await?;
+        Self::written(outcome)
     }
 
+    /// Waits for a write in several steps. The service applies the deadline to each of them, so only the client's own timeout
+    /// and [`RANGE_DELETE_MAX`] limit the whole.
     async fn wait_for_steps(
         &self,
         write: impl Future<Output = Result<Outcome, Error>>,
@@ -310,11 +318,12 @@ impl Call {
     ) -> Result<Outcome, Error> {
         let writes = vec![Write::Transaction(Box::new(transaction))];
         let context = self.context().with(consistency);
+        // `Service` has no method for this. The node sees that the command only reads, and creates no log entry.
         let read = self.service.write(&context, Command { writes, ..Command::default() });
         within(context.deadline, read, || self.late_read()).await
     }
 
-    /// Executes a command that may change any setting of the cluster.
+    /// Executes a command of any kind, including those that [`Command`] cannot express.
     ///
     /// # Errors
     /// See [`Service::write_extended`] and [`Call::check_writable`].
@@ -345,7 +354,8 @@ impl Call {
     /// # Errors
     /// See [`Call::write`]. A [`Failure`](remex_model::Failure) is an error too.
     pub async fn write_all(&self, writes: Vec<Write>) -> Result<Written, Error> {
-        Self::written(self.write(Command { writes, ..Command::default() }).await?)
+        let outcome = self.write(Command { writes, ..Command::default() }).await?;
+        Self::written(outcome)
     }
 
     /// Changes the compaction mark or an alarm. [`Written::results`] is empty if nothing has changed.
@@ -353,9 +363,12 @@ impl Call {
     /// # Errors
     /// See [`Call::write_extended`] and [`Maintenance::apply`](remex_model::Maintenance::apply).
     pub async fn maintain(&self, write: MaintenanceWrite) -> Result<Written, Error> {
-        Self::written(self.write_extended(write.into()).await?)
+        let outcome = self.write_extended(write.into()).await?;
+        Self::written(outcome)
     }
 
+    /// Returns the result of a command without conditions and without an idempotency key, for which any other outcome is an
+    /// error.
     pub(crate) fn written(outcome: Outcome) -> Result<Written, Error> {
         match outcome {
             Outcome::Written(written) => Ok(written),
@@ -386,6 +399,19 @@ impl Call {
     }
 }
 
+/// Returns whether the node may split a command into several log entries. A session is a lease too, but has no keys.
+fn may_have_steps(command: &Command) -> bool {
+    match command.writes[..] {
+        [Write::DeleteRange { .. }] => true,
+        [Write::RevokeLease { lease }] => lease < SESSION_ID_MIN,
+        _ => false,
+    }
+}
+
+fn is_read_only(command: &Command) -> bool {
+    matches!(&command.writes[..], [Write::Transaction(transaction)] if transaction.is_read_only())
+}
+
 fn late_range_delete(limit: Duration) -> Error {
     let ms = limit.as_millis();
     let detail = format!("the delete did not end within {ms} ms; some keys may remain");
@@ -407,7 +433,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn steps_share_the_deadline_of_their_request_until_it_is_restarted() {
-        let (arrival, (_, call)) = (now(), fake_call());
+        let arrival = now();
+        let (_, call) = fake_call();
         let patient = call.clone().with_arrival(arrival, None);
         let hurried = call.with_arrival(arrival, Some(arrival + 2 * SECOND));
         tokio::time::advance(SECOND).await;
@@ -419,8 +446,10 @@ mod tests {
 
     #[test]
     fn restarted_call_keeps_its_client() {
-        let (address, caller) = (Some(([10, 0, 0, 1], 9).into()), Caller::Password(3));
-        let call = fake_call().1.with_caller(caller).with_client(address, "r-1".into());
+        let address = Some(([10, 0, 0, 1], 9).into());
+        let caller = Caller::Password(3);
+        let (_, call) = fake_call();
+        let call = call.with_caller(caller).with_client(address, "r-1".into());
         let call = call.with_follow_up(true).restarted();
         let context = call.context();
         assert_eq!((context.caller, context.address, context.request_id), (caller, address, "r-1"));
@@ -452,7 +481,8 @@ mod tests {
 
     #[tokio::test]
     async fn refusal_that_begins_during_a_call_stops_its_writes() {
-        let ((fake, call), refusal) = (fake_call(), Arc::new(OnceLock::new()));
+        let (fake, call) = fake_call();
+        let refusal = Arc::new(OnceLock::new());
         let call = call.with_write_check(refusal.clone()).restarted();
         assert_eq!(call.check_writable(), Ok(()));
         let refusal = refusal.get_or_init(|| Error::new(ErrorCode::Denied, "read only"));

@@ -3,6 +3,21 @@
 //! The checks observe the nodes from outside. They record the log of each node ([`ExpectedLog`])
 //! and all committed entries ([`CommittedLog`]), and never ask the tested code. Each check looks
 //! only at what the last step has changed, so that it is fast enough to run after every step.
+//!
+//! A simulated node reports each event to [`Checks`], which passes it to the checks that it concerns. For one entry, these
+//! are in order:
+//!
+//! | method | event | invariants |
+//! |---|---|---|
+//! | `appended`, `synced` | the entry is written to a log | logs match, and no committed entry is replaced |
+//! | `sending` | a message leaves a node | a vote or an acknowledgement is synced first |
+//! | `applying` | a node is about to apply the entry | a quorum has synced it, and all nodes apply the same one |
+//! | `applied` | a node has applied it | all nodes have the same state hash |
+//! | `commands_applied` | the first node has applied it | its results equal those of a simple model, the *replay* |
+//! | `check_state`, `turn_ended` | a turn ends | the tables match the model, and no progress is lost |
+//!
+//! A check returns the name of the broken invariant and a description. A *planted bug* is a deliberate defect, which shows
+//! that the checks can fail.
 
 mod acknowledged_writes;
 mod applied_is_synced;
@@ -40,7 +55,9 @@ mod watches;
 
 use std::collections::BTreeMap;
 
-use remex_command::{Batch, Index, Membership, NodeId, Op, Proposal, Revision, Term};
+use remex_command::{
+    Batch, Index, Membership, NodeId, Op, Proposal, Revision, SettingChange, Term,
+};
 use remex_consensus::{Entry, EntryKind, HardState, Leadership, Message, Role};
 use remex_engine::Engine;
 use remex_state::{AppliedEntry, Change, Retention, State};
@@ -79,12 +96,16 @@ use crate::coverage::Coverage;
 use crate::node_ids::ByNode;
 use crate::violation::{BrokenInvariant, CheckResult};
 
+/// The state of all checks. The file of each type explains its invariant.
 #[derive(Debug, Default)]
 pub(crate) struct Checks {
+    // What the checks know about the logs and the members.
     pub(crate) logs: ByNode<ExpectedLog>,
     pub(crate) committed_log: CommittedLog,
     pub(crate) disks: LostDisks,
     pub(crate) memberships: Memberships,
+
+    // The invariants of Raft and of replication.
     elections: ElectionSafety,
     matching: LogMatching,
     state_machine: StateMachineSafety,
@@ -96,6 +117,8 @@ pub(crate) struct Checks {
     last_change: Index,
     /// The node whose stored state was changed by a simulated fault.
     pub(crate) wrong_state: Option<NodeId>,
+
+    // The models of what the commands do.
     pub(crate) history: HistoryRetention,
     compaction_marks: CompactionMarks,
     pub(crate) leases: Leases,
@@ -108,9 +131,16 @@ pub(crate) struct Checks {
     delete_steps: DeleteSteps,
     pub(crate) queued_deletes: QueuedDeletes,
     /// The applied and the flushed entry of each node when its tables were last checked.
-    checked_tables: BTreeMap<NodeId, (Index, Index)>,
+    checked_tables: BTreeMap<NodeId, StatePosition>,
     /// The proposals that a planted bug has altered, by the request id of the altered copy.
     originals: BTreeMap<String, Proposal>,
+}
+
+/// The tables of a node change only if one of these does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct StatePosition {
+    applied: Index,
+    flushed: Index,
 }
 
 impl Checks {
@@ -119,7 +149,9 @@ impl Checks {
         let memberships = Memberships::new(initial_membership);
         let history = HistoryRetention::new(retention);
         let mut checks = Self { memberships, history, ..Self::default() };
-        (0..nodes).for_each(|_| checks.add_node(ExpectedLog::default()));
+        for _ in 0..nodes {
+            checks.add_node(ExpectedLog::default());
+        }
         checks
     }
 
@@ -145,10 +177,11 @@ impl Checks {
         commit: Index,
     ) -> CheckResult {
         let digest = self.committed_log.get(commit);
-        let stores = |other: NodeId| {
+        // An entry that is not known to be committed cannot be lost, so any other node counts then.
+        let keeps_entries = |other: NodeId| {
             other != node && digest.is_none_or(|digest| self.logs[other].has_synced(commit, digest))
         };
-        let is_safe = memberships::has_majority(membership, stores);
+        let is_safe = memberships::has_majority(membership, keeps_entries);
         ensure!(is_safe, "rejoin", "node {node} deletes entry {commit} that only a minority has");
         Ok(())
     }
@@ -163,11 +196,13 @@ impl Checks {
     /// `index`.
     pub(crate) fn clearing(&mut self, node: NodeId, index: Index, term: Term) {
         let log = &mut self.logs[node];
-        let known = HardState { commit: index, ..log.synced_hard_state };
-        log.clearing = Some(match term > known.term {
-            true => HardState { term, vote: None, ..known },
-            false => known,
-        });
+        let mut expected = HardState { commit: index, ..log.synced_hard_state };
+        // The node keeps its vote, unless the snapshot comes from a later term.
+        if term > expected.term {
+            expected.term = term;
+            expected.vote = None;
+        }
+        log.clearing = Some(expected);
     }
 
     /// Checks the state and the membership of an installed snapshot.
@@ -179,13 +214,18 @@ impl Checks {
         state_hash: u64,
         membership: &Membership,
     ) -> CheckResult {
-        if self.committed_log.get(index).is_none_or(|digest| digest.term != term) {
+        let is_committed = self.committed_log.get(index).is_some_and(|digest| digest.term == term);
+        if !is_committed {
             let detail = format!("node {node} installs a snapshot at entry {index} of term {term}");
             return Err(("state_machine_safety", detail));
         }
         self.memberships.check(node, index, membership)?;
-        self.wrong_state.take_if(|wrong_state| *wrong_state == node);
-        self.state_machine.check_state(node, index, state_hash).map(|_| ())
+        // The snapshot has repaired a state that a fault had changed.
+        if self.wrong_state == Some(node) {
+            self.wrong_state = None;
+        }
+        self.state_machine.check_state(node, index, state_hash)?;
+        Ok(())
     }
 
     /// Records the start of a node that has applied all entries up to `applied`.
@@ -193,6 +233,7 @@ impl Checks {
         self.progress.restarted(node, applied);
         self.records.restarted(node);
         self.checked_tables.remove(&node);
+        // No other node has seen the entries that the only voter has lost, so it may create others in their place.
         if self.is_alone(node) {
             self.matching.forget_after(self.logs[node].synced_last());
         }
@@ -207,8 +248,8 @@ impl Checks {
     /// Whether the node was the only voter at its last applied entry, or at a later committed
     /// entry.
     fn is_alone(&self, node: NodeId) -> bool {
-        let (applied, committed) = (self.progress.applied(node), self.committed_log.last());
-        self.memberships.is_alone(node, applied, committed)
+        let applied = self.progress.applied(node);
+        self.memberships.is_alone(node, applied, self.committed_log.last())
     }
 
     /// Checks a write that the consensus core passes to the log.
@@ -227,6 +268,7 @@ impl Checks {
         self.matching.check(node, log, entries)
     }
 
+    /// Checks that a node has synced what its message promises.
     pub(crate) fn sending(&self, node: NodeId, message: &Message) -> CheckResult {
         let Message::Raft(raft) = message else { return Ok(()) };
         promises_are_synced::check(node, &self.logs[node], raft.promise())
@@ -249,6 +291,7 @@ impl Checks {
     ) -> CheckResult {
         let log = &mut self.logs[node];
         log.finish_clearing(first, &self.committed_log);
+        // A disk that was restored from an old backup has lost synced data on purpose.
         if !log.is_old {
             synced_survives::check(node, log, hard_state, first, digests)?;
         }
@@ -298,34 +341,57 @@ impl Checks {
         now_us: u64,
         coverage: &mut Coverage,
     ) -> CheckResult {
-        let (index, AppliedEntry { receipts, changes, .. }) = (entry.index, applied);
-        let mut settings = Vec::new();
-        self.replay.start_entry(changes);
-        if !entry.data.is_empty() {
-            let undecodable = |error| ("codec", format!("entry {index}: {error}"));
-            let batch = Batch::decode(entry.data.clone()).map_err(undecodable)?;
-            let is_complete =
-                batch.commands.iter().map(|it| it.id).eq(receipts.iter().map(|it| it.0));
-            ensure!(is_complete, "exactly_once", "{batch:?} has the receipts {receipts:?}");
-            self.acknowledged.applied(index, &batch, receipts);
-            for (encoded, (id, receipt)) in batch.commands.into_iter().zip(receipts) {
-                self.exactly_once.check_id(*id, index)?;
-                let proposal =
-                    self.original(Proposal::decode(encoded.command).map_err(undecodable)?);
-                let rules = self.authorization.rules();
-                let user_id = rules.sender(&proposal).map_or(0, |user| rules.id(user));
-                let command = LoggedCommand { index, proposal, receipt, user_id };
-                self.command_applied(&command, changes, coverage)?;
-                if let Some(Op::Settings(changed)) = command.executed() {
-                    settings.extend_from_slice(changed);
-                }
-            }
-        }
-        self.replay.end_entry(changes)?;
+        let index = entry.index;
+        self.replay.start_entry(&applied.changes);
+        // The first entry of a term has no data.
+        let settings = if entry.data.is_empty() {
+            Vec::new()
+        } else {
+            self.batch_applied(entry, applied, coverage)?
+        };
+        self.replay.end_entry(&applied.changes)?;
         self.quotas.end_entry(index, &self.replay, self.authorization.rules());
-        self.history.dropped(self.imports.overwritten(index).1);
+        // An import that overwrites keys ends the history, whatever the settings are.
+        let (_, oldest_revision) = self.imports.overwritten(index);
+        self.history.dropped(oldest_revision);
         self.history.applied(index, applied.revision, &settings, now_us);
         self.leases.applied(applied, now_us)
+    }
+
+    /// Checks each command of an entry against its receipt. Returns the settings that the commands have changed.
+    fn batch_applied(
+        &mut self,
+        entry: &Entry,
+        applied: &AppliedEntry,
+        coverage: &mut Coverage,
+    ) -> Result<Vec<SettingChange>, BrokenInvariant> {
+        let index = entry.index;
+        let AppliedEntry { receipts, changes, .. } = applied;
+        let undecodable = |error| ("codec", format!("entry {index}: {error}"));
+        let batch = Batch::decode(entry.data.clone()).map_err(undecodable)?;
+        let command_ids = batch.commands.iter().map(|command| command.id);
+        let receipt_ids = receipts.iter().map(|(id, _)| *id);
+        ensure!(
+            command_ids.eq(receipt_ids),
+            "exactly_once",
+            "{batch:?} has the receipts {receipts:?}"
+        );
+        self.acknowledged.applied(index, &batch, receipts);
+
+        let mut settings = Vec::new();
+        for (encoded, (id, receipt)) in batch.commands.into_iter().zip(receipts) {
+            self.exactly_once.check_id(*id, index)?;
+            let logged = Proposal::decode(encoded.command).map_err(undecodable)?;
+            let proposal = self.original(logged);
+            let rules = self.authorization.rules();
+            let user_id = rules.sender(&proposal).map_or(0, |user| rules.id(user));
+            let command = LoggedCommand { index, proposal, receipt, user_id };
+            self.command_applied(&command, changes, coverage)?;
+            if let Some(Op::Settings(changed)) = command.executed() {
+                settings.extend_from_slice(changed);
+            }
+        }
+        Ok(settings)
     }
 
     /// Checks and replays one command. `changes` are those of its whole entry.
@@ -335,11 +401,16 @@ impl Checks {
         changes: &[Change],
         coverage: &mut Coverage,
     ) -> CheckResult {
-        if !self.authorization.applied(command, coverage)? {
+        let is_allowed = self.authorization.applied(command, coverage)?;
+        if !is_allowed {
             return Ok(());
         }
-        let (op, replay) = (&command.proposal.op, &mut self.replay);
-        coverage.ops[OpKind::of(op) as usize] += u64::from(command.executed().is_some());
+        let op = &command.proposal.op;
+        let replay = &mut self.replay;
+        if command.executed().is_some() {
+            coverage.ops[OpKind::of(op) as usize] += 1;
+        }
+        // One delete in steps spans several commands, so these have checks of their own.
         match op {
             Op::DeleteStep { step, writes } => {
                 return self.delete_steps.applied(command, step, writes, replay, coverage);
@@ -355,6 +426,7 @@ impl Checks {
         self.backups.applied(command, coverage)?;
         self.quotas.applied(command, replay, self.authorization.rules(), coverage)?;
         match command.executed() {
+            // The command was declined, or was a retry, so the model does not change.
             None => Ok(()),
             Some(Op::Import(import)) => {
                 self.imports.applied(command, import, changes, replay, coverage)
@@ -374,22 +446,29 @@ impl Checks {
         request_id
     }
 
+    /// Returns the proposal as its client has sent it. The checks must expect that one, or they would miss the planted bug.
     fn original(&self, logged: Proposal) -> Proposal {
-        let original = logged.origin.as_ref().and_then(|it| self.originals.get(&it.request_id));
-        original.cloned().unwrap_or(logged)
+        let Some(origin) = &logged.origin else { return logged };
+        match self.originals.get(&origin.request_id) {
+            Some(original) => original.clone(),
+            None => logged,
+        }
     }
 
     /// Checks the keys and the other tables of a node, after its start and after each turn.
     pub(crate) fn check_state<E: Engine>(&mut self, node: NodeId, state: &State<E>) -> CheckResult {
-        self.records.check(node, state, self.imports.overwritten(state.applied()).0)?;
+        let (overwritten_at, _) = self.imports.overwritten(state.applied());
+        self.records.check(node, state, overwritten_at)?;
         // The checks do not record the entries that a node with a wrong state applies first.
         if self.wrong_state == Some(node) {
             return Ok(());
         }
         self.compaction_marks.check(node, state)?;
         self.history.check(node, state)?;
-        let position = (state.applied(), state.durable());
-        if self.checked_tables.insert(node, position) == Some(position) {
+        // The remaining checks read whole tables, which is too slow for turns that have changed nothing.
+        let position = StatePosition { applied: state.applied(), flushed: state.durable() };
+        let checked_before = self.checked_tables.insert(node, position);
+        if checked_before == Some(position) {
             return Ok(());
         }
         self.authorization.check(node, state)?;
@@ -412,11 +491,11 @@ impl Checks {
         self.progress.check(node, now)
     }
 
-    /// Records the commit index of a node, and checks that a quorum has synced the committed
-    /// entries. A leader uses the last membership that it has applied. If a follower is the first
-    /// to report a committed entry, the former leader has crashed. That leader may have used the
-    /// membership before the last change.
+    /// Records the commit index of a node, and checks that a quorum has synced the committed entries.
     fn committed(&mut self, node: NodeId, commit: Index, leads: bool) -> CheckResult {
+        // Any membership from this entry on may have formed the quorum. A leader uses the last one that it has applied. If a
+        // follower is the first to report a committed entry, the former leader has crashed, and may have used the membership
+        // before the last change.
         let mut since = self.progress.applied(node);
         if !leads {
             since = self.memberships.change_before(since);
@@ -429,6 +508,7 @@ impl Checks {
     }
 }
 
+/// The numbers of a node that must not decrease while it runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct NodeProgress {
     pub(crate) term: Term,

@@ -1,4 +1,8 @@
 //! The table of all RPCs: the function of each, and what the transport checks before it runs.
+//!
+//! gRPC and the JSON gateway both find their calls in [`RPCS`], so they cannot differ. A row such as
+//! `unary!(PUT, kv::put, Write).with_values()` names the method of etcd's protocol, the function that serves it, and the
+//! [`Access`] that its caller needs. The calls after it set the other fields of [`Rpc`].
 
 use futures_util::future::BoxFuture;
 use remex_server::{Access, Class};
@@ -13,7 +17,9 @@ use crate::services::{
 use crate::status::Status;
 use crate::stream::{Requests, Responses};
 
+/// Serves an RPC with one request and one response.
 pub(super) type Unary = for<'a> fn(&'a Context, Encoded) -> BoxFuture<'a, Result<Reply, Status>>;
+/// Serves an RPC that sends, and perhaps also receives, any number of messages.
 pub(super) type Streaming =
     for<'a> fn(&'a Context, Requests, &'a Responses) -> BoxFuture<'a, Result<(), Status>>;
 
@@ -26,21 +32,26 @@ pub(super) enum Function {
 /// One row of the table.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Rpc {
+    /// The path of the method in gRPC.
     pub(super) path: &'static str,
+    /// Its paths in the JSON gateway.
     pub(super) gateway: &'static [&'static str],
     pub(super) function: Function,
     /// The route in the metrics. The native API has the same labels.
     pub(super) label: &'static str,
-    /// What the caller needs, whatever its message is.
+    /// What the caller needs, whatever its message is. The function still checks the permissions for the keys.
     pub(super) access: Access,
+    /// Whether a learner serves the call. As in etcd, it refuses most, and clients then use another member.
     pub(super) is_on_learner: bool,
     /// Whether the request may be as long as the limit of the cluster allows.
     pub(super) has_values: bool,
     /// Whether the request is a transaction, whose items need much more memory than their encoding.
     pub(super) has_items: bool,
+    /// Whether the call reserves no memory, so that it also works on an overloaded node.
     pub(super) is_health_check: bool,
     /// Whether the alarm `CORRUPT` refuses the request.
     pub(super) changes_data: bool,
+    /// Whether the client sends several messages too.
     pub(super) streams_requests: bool,
     /// Whether other clients decide how long the call takes. Its duration would raise the alert for slow requests.
     pub(super) waits_for_clients: bool,
@@ -68,6 +79,7 @@ impl Rpc {
         }
     }
 
+    /// Returns the index of this row, under which the metrics count its calls.
     pub(super) fn position(&self) -> usize {
         RPCS.element_offset(self).expect("every RPC is a row of the table")
     }
@@ -79,7 +91,8 @@ impl Rpc {
 
     /// Checks the caller before a long message or a stream takes a share of a common limit.
     pub(super) async fn check_access(&self, context: &Context) -> Result<(), Status> {
-        if let Some(users) = context.admin().users().filter(|users| users.is_enabled()) {
+        let Some(users) = context.admin().users() else { return Ok(()) };
+        if users.is_enabled() {
             Box::pin(self.access.check(users, &context.call, None)).await?;
         }
         Ok(())
@@ -118,7 +131,7 @@ impl Rpc {
     }
 }
 
-/// Makes the compiler check that a function has the types of its method.
+/// Wraps a response. The unused argument makes the compiler check that it has the type that the method declares.
 fn typed<Request, Response: Encode + 'static>(
     _method: &Method<Request, Response>,
     response: Response,
@@ -157,6 +170,7 @@ macro_rules! stream {
 }
 
 pub(super) static RPCS: &[Rpc] = &[
+    // Keys. A large range is sent in parts, so its function creates the `Reply` itself.
     Rpc::new(
         &method::RANGE,
         Access::Read,
@@ -169,17 +183,21 @@ pub(super) static RPCS: &[Rpc] = &[
     unary!(DELETE_RANGE, kv::delete_range, Write).label("keys").changing_data(),
     unary!(TXN, kv::txn, AnyPermission).label("txn").with_items().changing_data(),
     unary!(COMPACT, kv::compact, Root).label("keys").changing_data(),
+    // Watches. The caller is checked for each watch of the stream.
     stream!(WATCH, watch::watch, Anyone).bidirectional().label("watch"),
+    // Leases.
     unary!(LEASE_GRANT, lease::grant, Write).changing_data(),
     unary!(LEASE_REVOKE, lease::revoke, Write).changing_data(),
     stream!(LEASE_KEEP_ALIVE, lease::keep_alive, Write).bidirectional(),
     unary!(LEASE_TIME_TO_LIVE, lease::time_to_live, User),
     unary!(LEASE_LEASES, lease::leases, User),
+    // Members.
     unary!(MEMBER_ADD, cluster::add, Root).label("cluster"),
     unary!(MEMBER_REMOVE, cluster::remove, Root).label("cluster"),
     unary!(MEMBER_UPDATE, cluster::update, Root).label("cluster"),
     unary!(MEMBER_LIST, cluster::list, Anyone).label("cluster"),
     unary!(MEMBER_PROMOTE, cluster::promote, Root).label("cluster"),
+    // Maintenance.
     unary!(ALARM, maintenance::alarm, User).label("cluster"),
     unary!(STATUS, maintenance::status, User).label("node").on_learner(),
     unary!(DEFRAGMENT, maintenance::defragment, Root).label("node"),
@@ -188,6 +206,7 @@ pub(super) static RPCS: &[Rpc] = &[
     stream!(SNAPSHOT, snapshot::snapshot, Root).label("snapshot").on_learner(),
     unary!(MOVE_LEADER, maintenance::move_leader, Root).label("cluster"),
     unary!(DOWNGRADE, maintenance::downgrade, Root).label("cluster"),
+    // Users and roles.
     unary!(AUTH_ENABLE, auth::enable, Root),
     unary!(AUTH_DISABLE, auth::disable, Root),
     unary!(AUTH_STATUS, auth::status, User),
@@ -205,6 +224,7 @@ pub(super) static RPCS: &[Rpc] = &[
     unary!(ROLE_DELETE, auth::role_delete, Root),
     unary!(ROLE_GRANT_PERMISSION, auth::role_grant_permission, Root),
     unary!(ROLE_REVOKE_PERMISSION, auth::role_revoke_permission, Root),
+    // Locks and elections.
     unary!(LOCK, lock::lock, ReadWrite).waiting().label("lock"),
     unary!(UNLOCK, lock::unlock, Write).label("lock"),
     unary!(CAMPAIGN, election::campaign, ReadWrite).waiting().label("lock"),
@@ -212,10 +232,12 @@ pub(super) static RPCS: &[Rpc] = &[
     unary!(LEADER, election::leader, Read).label("lock"),
     stream!(OBSERVE, election::observe, Read).label("lock"),
     unary!(RESIGN, election::resign, ReadWrite).label("lock"),
+    // Remex's own calls, for an import or a mirror of etcd.
     unary!(PREPARE_IMPORT, import::prepare, Root),
     unary!(IMPORT, import::step, Root).with_values(),
     unary!(MIRROR, mirror::update, Root).with_values(),
     unary!(MIRROR_KEYS, mirror::keys, Root),
+    // The health protocol of gRPC.
     unary!(HEALTH_CHECK, health::check, Anyone).health_check(),
     stream!(HEALTH_WATCH, health::watch, Anyone).label("health").on_learner(),
 ];

@@ -1,4 +1,14 @@
-//! Runs an RPC that has one request and one response.
+//! Runs an RPC that has one request and one response, for gRPC and for the JSON gateway.
+//!
+//! The call is admitted, its message is read, its function runs, and the response is encoded. Most of the code bounds the
+//! memory that many clients can use together. Each request has one *reservation* from the server's budget, which must cover
+//! first its decoded message and then its response:
+//!
+//! - `reserve` gives up the current reservation and waits for a new one. So no request blocks memory while it waits.
+//! - `claim` enlarges the reservation if the memory is free at once.
+//!
+//! The *items* of a message are its decoded parts, such as the operations of a transaction. They can need far more memory than
+//! their encoding.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -33,7 +43,8 @@ const ITEMS_LENGTH_FACTOR: usize = 8;
 /// Longer responses of a connection are sent one after another.
 const LONG_RESPONSE_BYTES: usize = 256 * 1024;
 
-/// Returns the body of the response. It keeps its memory reserved until it is sent.
+/// Runs an RPC, and returns the body of the response, which keeps its memory reserved until it is sent. With `needs_leader`,
+/// the client wants a refusal if this node has no leader.
 pub(super) async fn run(
     context: &Context,
     (rpc, function): (&Rpc, Unary),
@@ -45,36 +56,52 @@ pub(super) async fn run(
         Box::pin(discard(body, encoding, context.call.deadline())).await;
         return Err(refusal);
     }
-    let reading =
-        timeout_at(context.call.deadline().into(), read(context, rpc, &mut body, encoding));
+    let reading = timeout_at(context.call.deadline().into(), read(context, rpc, &mut body));
     let bytes = match reading.await.unwrap_or(Err(Status::TIMEOUT)) {
         Ok(bytes) => bytes,
         Err(error) => {
+            // Discarding can take until the deadline, and needs no memory.
             context.memory().take();
             Box::pin(discard(body, encoding, context.call.deadline())).await;
             return Err(error);
         }
     };
     drop(body);
-    let metrics = &context.api.rpc_metrics;
-    metrics.received_bytes.add(bytes.len());
+    context.api.rpc_metrics.received_bytes.add(bytes.len());
+
+    // A function whose response finds no memory returns before it writes, and runs again after a wait.
     let request = Encoded { encoding, bytes };
     let reply = context.repeat(&context.call, || function(context, request.clone())).await;
-    let reply = reply.map_err(|status| {
-        // etcd has no limit for keys, so it names only the size of such a request.
-        let is_too_large = status.cause() == Some(ErrorCode::KeyTooLong)
-            && request.bytes.len() > context.call.service().limits().request_bytes_max;
-        if is_too_large { Status::REQUEST_TOO_LARGE } else { status }
-    })?;
+    let reply = reply.map_err(|status| explain_long_key(context, &request, status))?;
+    respond(context, rpc, reply).await
+}
+
+/// etcd has no limit for keys. So if a request with a long key is also too large, it names only the size.
+fn explain_long_key(context: &Context, request: &Encoded, status: Status) -> Status {
+    if status.cause() == Some(ErrorCode::KeyTooLong)
+        && request.bytes.len() > context.call.service().limits().request_bytes_max
+    {
+        return Status::REQUEST_TOO_LARGE;
+    }
+    status
+}
+
+/// Reserves the memory for a response, and encodes it.
+async fn respond(context: &Context, rpc: &Rpc, reply: Reply) -> Result<Body, Status> {
+    let encoding = context.encoding;
+    let metrics = &context.api.rpc_metrics;
     let bytes = match &reply {
         Reply::Whole(response) => encoding.bytes(response.grpc_bytes()),
         Reply::Parts { memory_bytes, .. } => *memory_bytes,
     };
     if !rpc.is_health_check && context.claim(bytes).is_err() {
-        // The request may have written, so it cannot run again.
-        let reserved = Box::pin(context.reserve(bytes, context.call.restarted().deadline())).await;
-        reserved.or(Err(Status::TIMEOUT))?;
+        // The request may have written, so it cannot run again, and its error must not look like a refusal.
+        let deadline = context.call.restarted().deadline();
+        if Box::pin(context.reserve(bytes, deadline)).await.is_err() {
+            return Err(Status::TIMEOUT);
+        }
     }
+    // The reservation moves into the body, because a slow client keeps that in memory long after the call has ended.
     let memory = context.memory().take();
     let response = match reply {
         Reply::Whole(response) => response,
@@ -95,9 +122,10 @@ pub(super) async fn run(
         }
         Bytes::from(out)
     };
-    let message = match bytes > LONG_RESPONSE_BYTES {
-        true => Box::pin(context.connection.in_turn(encode)).await,
-        false => encode(),
+    let message = if bytes > LONG_RESPONSE_BYTES {
+        Box::pin(context.connection.in_turn(encode)).await
+    } else {
+        encode()
     };
     metrics.sent_bytes.add(message.len());
     let message = match memory {
@@ -110,62 +138,98 @@ pub(super) async fn run(
     })
 }
 
+/// What is known about a message before memory is reserved for it.
+struct Beginning {
+    /// The length that the client has announced. A request of the gateway may have none.
+    length: Option<usize>,
+    /// The bytes of the message that have arrived together with its length.
+    data: Bytes,
+}
+
 /// Reads the message of the request, after checking its access and reserving its memory.
-async fn read(
-    context: &Context,
-    rpc: &Rpc,
-    body: &mut RequestBody,
-    encoding: Encoding,
-) -> Result<Bytes, Status> {
-    let message_bytes_max = match rpc.has_values {
-        // The exact size of JSON in protobuf is known only after `decode`.
-        true if encoding == Encoding::Json => message_limit(context).max(ETCD_MESSAGE_BYTES),
-        true => message_limit(context),
-        false if rpc.is_health_check => RESERVED_BYTES_MIN,
-        false => SHORT_REQUEST_BYTES_MAX,
-    };
-    let mut start = Bytes::new();
-    let mut length = match encoding {
-        Encoding::Protobuf => loop {
-            if let Some(length) = frame::message_length(&start, message_bytes_max)? {
-                start = start.slice(PREFIX_BYTES..);
-                break Some(length);
-            }
-            let data = next_data(body).await?.ok_or_else(|| incomplete(encoding))?;
-            start = if start.is_empty() { data } else { [start, data].concat().into() };
-        },
-        Encoding::Json => {
-            body.size_hint().exact().map(|length| usize::try_from(length).unwrap_or(usize::MAX))
-        }
-    };
-    // Base64 needs four characters for three bytes.
-    let json_bytes_max = message_bytes_max / 2 * 3;
-    // A short message needs no more memory than a refusal. Its function checks it, and reports errors in the order of etcd.
-    if length.is_none_or(|length| length > RESERVED_BYTES_MIN) {
+async fn read(context: &Context, rpc: &Rpc, body: &mut RequestBody) -> Result<Bytes, Status> {
+    let encoding = context.encoding;
+    let message_bytes_max = message_bytes_max(context, rpc);
+    let Beginning { mut length, data } = read_beginning(body, encoding, message_bytes_max).await?;
+
+    // A caller without access must not take memory from others. But a short message needs no more than its refusal would,
+    // so its function checks it, and reports errors in the order of etcd.
+    let is_short = length.is_some_and(|length| length <= RESERVED_BYTES_MIN);
+    if !is_short {
         rpc.check_access(context).await?;
     }
+    // Some clients send even a short body in chunks, and would otherwise reserve memory for the longest one.
     if length.is_none()
         && let Some(found) = body.find_length(context.call.deadline()).await
     {
         length = usize::try_from(found).ok();
     }
+    // Only JSON can exceed this, because the length of protobuf was checked. Base64 needs four characters for three bytes.
+    let json_bytes_max = message_bytes_max / 2 * 3;
     let bytes_max = length.unwrap_or(json_bytes_max);
     if bytes_max > json_bytes_max {
         return Err(frame::too_long(bytes_max, json_bytes_max));
     }
+
     let is_long_transaction = rpc.has_items && bytes_max > SHORT_REQUEST_BYTES_MAX;
-    let memory = match encoding {
-        Encoding::Protobuf if is_long_transaction => {
-            MessageMemory::of_long_transaction(bytes_max, &context.call.service().limits())
-        }
-        _ => MessageMemory::estimate(rpc, encoding, bytes_max),
+    let memory = if is_long_transaction && encoding == Encoding::Protobuf {
+        MessageMemory::of_long_transaction(bytes_max, &context.call.service().limits())
+    } else {
+        MessageMemory::estimate(rpc, encoding, bytes_max)
     };
     if !rpc.is_health_check {
         context.reserve(memory.bytes(), context.call.deadline()).await?;
         body.set_reserved_memory();
     }
+    let bytes = read_rest(body, encoding, Beginning { length, data }, bytes_max).await?;
+    let request = Encoded { encoding, bytes };
+    memory.add_items(context, rpc, &request).await?;
+    Ok(request.bytes)
+}
+
+/// Returns the size limit for the message of an RPC, in protobuf.
+fn message_bytes_max(context: &Context, rpc: &Rpc) -> usize {
+    if rpc.has_values {
+        return match context.encoding {
+            Encoding::Protobuf => message_limit(context),
+            // The size that JSON has in protobuf is known only after decoding, so the exact check follows there.
+            Encoding::Json => message_limit(context).max(ETCD_MESSAGE_BYTES),
+        };
+    }
+    // A health check reserves no memory, so it must be tiny.
+    if rpc.is_health_check { RESERVED_BYTES_MIN } else { SHORT_REQUEST_BYTES_MAX }
+}
+
+/// Finds the announced length of the message. gRPC has it in a prefix, which may arrive in pieces.
+async fn read_beginning(
+    body: &mut RequestBody,
+    encoding: Encoding,
+    bytes_max: usize,
+) -> Result<Beginning, Status> {
+    if encoding == Encoding::Json {
+        let length = body.size_hint().exact();
+        let length = length.map(|length| usize::try_from(length).unwrap_or(usize::MAX));
+        return Ok(Beginning { length, data: Bytes::new() });
+    }
+    let mut received = Bytes::new();
+    loop {
+        if let Some(length) = frame::message_length(&received, bytes_max)? {
+            return Ok(Beginning { length: Some(length), data: received.slice(PREFIX_BYTES..) });
+        }
+        let data = next_data(body).await?.ok_or_else(|| incomplete(encoding))?;
+        received = if received.is_empty() { data } else { [received, data].concat().into() };
+    }
+}
+
+/// Reads the body to its end. `bytes_max` is the announced length if there is one, and otherwise the limit.
+async fn read_rest(
+    body: &mut RequestBody,
+    encoding: Encoding,
+    Beginning { length, data }: Beginning,
+    bytes_max: usize,
+) -> Result<Bytes, Status> {
     let mut message = BytesMut::with_capacity(length.unwrap_or_default());
-    let mut next = Some(start);
+    let mut next = Some(data);
     while let Some(data) = next {
         if message.len() + data.len() > bytes_max {
             return Err(match length {
@@ -181,14 +245,13 @@ async fn read(
     if length.is_some_and(|length| message.len() < length) {
         return Err(incomplete(encoding));
     }
-    let request = Encoded { encoding, bytes: message.freeze() };
-    memory.add_items(context, rpc, &request).await?;
-    Ok(request.bytes)
+    Ok(message.freeze())
 }
 
 /// The memory of a decoded message, as far as its length shows.
 #[derive(Clone, Copy)]
 struct MessageMemory {
+    /// The message with its keys and values.
     data_bytes: usize,
     /// Enough for the items of a usual message. 0 if it has none.
     item_bytes: usize,
@@ -230,6 +293,7 @@ impl MessageMemory {
         if needed <= self.bytes() {
             return Ok(());
         }
+        // `read` has not checked the caller of a short message, which can still have thousands of empty items.
         if needed > SHORT_REQUEST_BYTES_MAX {
             rpc.check_access(context).await?;
         }

@@ -276,19 +276,21 @@ impl Activity {
 
 /// Counts a request as in progress until it is dropped.
 #[derive(Debug)]
-pub(crate) struct RequestInProgress(pub(crate) Arc<Activity>);
+pub(crate) struct RequestInProgress {
+    pub(crate) connection: Arc<Activity>,
+}
 
 impl RequestInProgress {
     pub(crate) fn begin(activity: &Arc<Activity>) -> Self {
         activity.is_active.store(true, Ordering::Relaxed);
         activity.requests.fetch_add(1, Ordering::Relaxed);
-        Self(Arc::clone(activity))
+        Self { connection: Arc::clone(activity) }
     }
 }
 
 impl Drop for RequestInProgress {
     fn drop(&mut self) {
-        self.0.requests.fetch_sub(1, Ordering::Relaxed);
+        self.connection.requests.fetch_sub(1, Ordering::Relaxed);
     }
 }
 

@@ -1,4 +1,12 @@
 //! [`Executed`]: the results of a transaction, and the reads that complete them.
+//!
+//! The node returns one result for each operation of the log. A step of the [`Request`] may have become none, one or two
+//! operations, so this module walks the steps again and takes the results that belong to each.
+//!
+//! A read in a log entry returns at most one page, so that it cannot delay other entries. A larger range is read afterwards
+//! from the history, as its step saw it: without the writes of later steps, and with those of earlier ones.
+//!
+//! The *position* of a step is its index in the list of results.
 
 use remex_model::{
     Consistency, Error, Item, Key, KeyRange, OperationResult, Record, Revision, TransactionResult,
@@ -27,6 +35,7 @@ pub struct Executed {
     revision: Revision,
     /// The transaction itself, and then the steps of its selected branch. The steps of an inner transaction follow it.
     results: Vec<StepResult>,
+    /// In the order of their steps.
     changes: Vec<Change>,
     large_reads: Vec<LargeRead>,
 }
@@ -57,6 +66,7 @@ impl Executed {
         let mut executed =
             Self { revision, results: Vec::new(), changes: Vec::new(), large_reads: Vec::new() };
         executed.add_transaction(request, result);
+        // All changes share one new revision, which the steps before the first change do not see yet.
         let first_change = executed.changes.first().map_or(0, |change| change.position);
         let before = executed.revision_before();
         for (position, result) in executed.results.iter_mut().enumerate() {
@@ -89,12 +99,16 @@ impl Executed {
         call: &Call,
         claim: impl Fn(usize) -> Result<(), E>,
     ) -> Result<Vec<Selection>, E> {
-        let (call, mut selections) = (call.restarted().with_follow_up(true), Vec::new());
-        let bytes = |selection: &Selection| range::memory_bytes(&selection.items);
-        let mut held: usize = self.results.iter().map(|result| bytes(&result.selection)).sum();
+        // The write may have used up the deadline, and the request has already counted for the quota.
+        let call = call.restarted().with_follow_up(true);
+        let memory_bytes = |selection: &Selection| range::memory_bytes(&selection.items);
+        // `claim` takes the total memory of the response, which includes all earlier results.
+        let mut held_bytes: usize =
+            self.results.iter().map(|result| memory_bytes(&result.selection)).sum();
+        let mut selections = Vec::new();
         for read in &self.large_reads {
-            let selection = self.read_large(&call, read, |bytes| claim(held + bytes)).await?;
-            held += bytes(&selection);
+            let selection = self.read_large(&call, read, |bytes| claim(held_bytes + bytes)).await?;
+            held_bytes += memory_bytes(&selection);
             selections.push(selection);
         }
         Ok(selections)
@@ -109,63 +123,63 @@ impl Executed {
         self.results
     }
 
+    /// Returns the revision that the transaction has started from. Without a change, it has created no new one.
     fn revision_before(&self) -> Revision {
-        Revision(self.revision.get().saturating_sub(u64::from(self.has_changes())))
+        if !self.has_changes() {
+            return self.revision;
+        }
+        Revision(self.revision.get().saturating_sub(1))
     }
 
+    /// Reads one range from the history, as its step saw it.
     async fn read_large<E: From<Error>>(
         &self,
         call: &Call,
         LargeRead { position, range, query }: &LargeRead,
         claim: impl Fn(usize) -> Result<(), E>,
     ) -> Result<Selection, E> {
-        let all = &Query { keys_only: !query.needs_values(), ..Query::default() };
-        // This node has applied the transaction, so it needs no leader for these revisions.
-        let read = |range, at, query| {
-            range::read(call, (range, Some(at)), query, Consistency::Stale, &claim)
-        };
-        let (earlier, later): (Vec<_>, Vec<_>) = (self.changes.iter())
-            .filter(|change| change.keys.overlap(range))
-            .partition(|change| change.position < *position);
-        if earlier.is_empty() || later.is_empty() {
-            let at = if earlier.is_empty() { self.revision_before() } else { self.revision };
-            return Ok(read(range.clone(), at, query).await?.1);
+        let changes = self.changes.iter().filter(|change| change.keys.overlap(range));
+        let (earlier, later): (Vec<_>, Vec<_>) =
+            changes.partition(|change| change.position < *position);
+        if earlier.is_empty() {
+            return read_at(call, range.clone(), self.revision_before(), query, &claim).await;
         }
-        // No revision has the state between two writes of a transaction.
-        let mut items = read(range.clone(), self.revision_before(), all).await?.1.items;
+        if later.is_empty() {
+            return read_at(call, range.clone(), self.revision, query, &claim).await;
+        }
+
+        // No revision has the state between two writes of a transaction. So this reads all keys from before it, repeats the
+        // earlier changes on them, and only then applies the filters and the limit of the query.
+        let all = Query { keys_only: !query.needs_values(), ..Query::default() };
+        let before = read_at(call, range.clone(), self.revision_before(), &all, &claim).await?;
+        let mut items = before.items;
         for Change { keys, .. } in earlier {
             items.retain(|item| !keys.contain(&item.key));
+            // A valid request writes a key at most once, so the new revision has the record of this put.
             if let ChangedKeys::Put(key) = keys {
-                items.extend(read(KeyRange::single(key), self.revision, all).await?.1.items);
+                let put = read_at(call, KeyRange::single(key), self.revision, &all, &claim).await?;
+                items.extend(put.items);
             }
         }
         items.sort_by(|a, b| a.key.cmp(&b.key));
         Ok(query.select(items))
     }
 
+    /// Adds the results of a transaction and of its selected branch. Each step must take as many results as
+    /// [`Request::plan`] has created operations for it.
     fn add_transaction(&mut self, request: Request, result: TransactionResult) {
         self.results.push(StepResult { succeeded: result.succeeded, ..StepResult::default() });
         let mut results = result.results.into_iter();
         for Step(kind) in request.into_branch(result.succeeded) {
             let selection = match kind {
                 Kind::Read { range, query } => self.select(results.next(), &range, &query),
+                // It was read in advance, and has no operation. If it had failed, the transaction would have aborted.
                 Kind::PastRead { result, .. } => result.unwrap_or_default(),
                 Kind::Put { key, wants_previous, .. } => {
-                    let (count, previous) = written(results.next());
-                    let items = items(Some(&key).filter(|_| wants_previous), previous);
-                    self.add_change(count, ChangedKeys::Put(key), items)
+                    self.add_put(key, wants_previous, results.next())
                 }
                 Kind::Delete { range, wants_previous } => {
-                    let key = range.as_key();
-                    let listed = (wants_previous && key.is_none())
-                        .then(|| self.select(results.next(), &range, &Query::default()).items);
-                    let (count, previous) = written(results.next());
-                    let single = || items(key.as_ref().filter(|_| wants_previous), previous);
-                    self.add_change(
-                        count,
-                        ChangedKeys::Deleted(range),
-                        listed.unwrap_or_else(single),
-                    )
+                    self.add_delete(range, wants_previous, &mut results)
                 }
                 Kind::Transaction(inner) => {
                     if let Some(OperationResult::Write(WriteResult::Transaction(result))) =
@@ -180,7 +194,43 @@ impl Executed {
         }
     }
 
-    /// Applies a query to the result of a read, or remembers it if keys are missing.
+    fn add_put(
+        &mut self,
+        key: Key,
+        wants_previous: bool,
+        result: Option<OperationResult>,
+    ) -> Selection {
+        let (count, previous) = written(result);
+        let items = match previous {
+            Some(record) if wants_previous => vec![Item { key: key.clone(), record }],
+            Some(_) | None => Vec::new(),
+        };
+        self.add_change(count, ChangedKeys::Put(key), items)
+    }
+
+    fn add_delete(
+        &mut self,
+        range: KeyRange,
+        wants_previous: bool,
+        results: &mut impl Iterator<Item = OperationResult>,
+    ) -> Selection {
+        let single_key = range.as_key();
+        let mut items = Vec::new();
+        // Only the delete of a single key returns its record. For a range, a read precedes the delete.
+        if wants_previous && single_key.is_none() {
+            items = self.select(results.next(), &range, &Query::default()).items;
+        }
+        let (count, previous) = written(results.next());
+        if wants_previous
+            && let Some(key) = single_key
+            && let Some(record) = previous
+        {
+            items = vec![Item { key, record }];
+        }
+        self.add_change(count, ChangedKeys::Deleted(range), items)
+    }
+
+    /// Applies a query to the result of a read. If keys are missing, notes the read for later, and returns no keys for now.
     fn select(
         &mut self,
         result: Option<OperationResult>,
@@ -197,8 +247,11 @@ impl Executed {
         Selection::default()
     }
 
+    /// Notes that the next step has changed `count` keys, and returns its selection.
     fn add_change(&mut self, count: u64, keys: ChangedKeys, items: Vec<Item>) -> Selection {
-        self.changes.extend((count > 0).then_some(Change { position: self.results.len(), keys }));
+        if count > 0 {
+            self.changes.push(Change { position: self.results.len(), keys });
+        }
         Selection { items, more: false, count }
     }
 }
@@ -214,6 +267,7 @@ impl ChangedKeys {
     fn overlap(&self, range: &KeyRange) -> bool {
         match self {
             Self::Put(key) => range.contains(key.as_bytes()),
+            // Of two ranges that overlap, one contains the start of the other.
             Self::Deleted(own) => own.contains(&range.start) || range.contains(&own.start),
         }
     }
@@ -232,6 +286,15 @@ fn written(result: Option<OperationResult>) -> (u64, Option<Record>) {
     }
 }
 
-fn items(key: Option<&Key>, record: Option<Record>) -> Vec<Item> {
-    Vec::from_iter(key.zip(record).map(|(key, record)| Item { key: key.clone(), record }))
+/// Reads a range at a revision up to that of the transaction. This node has applied it, so the read needs no leader.
+async fn read_at<E: From<Error>>(
+    call: &Call,
+    range: KeyRange,
+    at: Revision,
+    query: &Query,
+    claim: impl Fn(usize) -> Result<(), E>,
+) -> Result<Selection, E> {
+    let (_newest, selection) =
+        range::read(call, (range, Some(at)), query, Consistency::Stale, claim).await?;
+    Ok(selection)
 }

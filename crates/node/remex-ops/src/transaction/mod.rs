@@ -1,5 +1,8 @@
-//! Transactions that can do more than the [`Transaction`] of the log. Each is still one log entry,
+//! Transactions that can do more than the [`Transaction`] of the log, as those of etcd can. Each is still one log entry,
 //! or none if it only reads.
+//!
+//! A [`Request`] consists of steps. [`execute`] first reads what some of them need, then translates the request to a
+//! transaction of the log, and finally builds the results of the steps in [`Executed`]:
 //!
 //! | step | how it is done |
 //! |---|---|
@@ -8,6 +11,8 @@
 //! | a read with a sort order, filters or a count | The log entry returns the range, and the [`Query`] selects from it. |
 //! | a delete that returns its keys | The log entry reads the range before it deletes it. |
 //! | a range with more than one page | It is read afterwards, from the history. |
+//!
+//! An *abort* is an operation that fails the transaction if its branch is selected, so that nothing is written.
 
 mod executed;
 mod request;
@@ -27,8 +32,8 @@ use crate::range::{self, Query, Selection};
 
 /// Executes a transaction. [`Executed::read_large_ranges`] completes its results.
 ///
-/// `consistency` applies if no branch writes. Revisions below `oldest` count as compacted. `claim` is that of [`range::read`],
-/// and is called only before anything is written.
+/// `consistency` applies if no branch writes. Revisions below `oldest` count as compacted. `claim` reserves memory for the keys
+/// that are read, as in [`range::read`]. It is called only before anything is written, so the caller may begin again if it fails.
 ///
 /// # Errors
 /// Returns the error of `claim`, of the write, or of the first impossible step in the selected branches.
@@ -39,53 +44,63 @@ pub async fn execute<E: From<Error>>(
     oldest: impl Fn() -> Revision,
     claim: impl Fn(usize) -> Result<(), E>,
 ) -> Result<Executed, E> {
-    let (writes, deadline) = (request.any(&Kind::is_write), call.deadline());
+    let writes = request.any(&Kind::is_write);
+    let deadline = call.deadline();
     let consistency = if writes { Consistency::Linearizable } else { consistency };
     let page_keys = call.service().limits().list_keys_max;
     let mut omits_values = request.any(&Kind::reads_only_keys);
+    // A round that does not return has written nothing, so the next one cannot apply the request twice.
     loop {
         if request.any(&Kind::needs_preparation) {
             // The box keeps the future of other transactions small.
             Box::pin(prepare(call, &mut request, consistency, &oldest, &claim)).await?;
         }
         if writes {
-            let transaction =
-                Box::new(request.plan(Plan { writes: true, page_keys, omits_values }));
-            let command =
-                Command { writes: vec![Write::Transaction(transaction)], ..Command::default() };
-            let outcome = match call.write_with(command, request.any(&Kind::needs_record)).await {
+            let transaction = request.plan(Plan { writes: true, page_keys, omits_values });
+            let command = command_of(transaction);
+            let wants_previous = request.any(&Kind::needs_record);
+            match call.write_with(command, wants_previous).await {
+                Ok(Outcome::Failed { failure: Failure::ABORTED, .. }) => {}
+                Ok(outcome) => {
+                    let (revision, result) = result_of(outcome)?;
+                    return Ok(Executed::new(request, result, revision));
+                }
                 Err(error) if omits_values && may_list_too_many_keys(&error) => {
                     omits_values = false;
                     continue;
                 }
-                outcome => outcome?,
-            };
-            if !matches!(outcome, Outcome::Failed { failure: Failure::ABORTED, .. }) {
-                let (revision, result) = result_of(outcome)?;
-                return Ok(Executed::new(request, result, revision));
+                Err(error) => return Err(error.into()),
             }
         }
-        // After an abort, the comparisons show which step has caused it.
+
+        // The request only reads, or it has aborted. An abort does not name its step, but the same transaction without its
+        // writes shows which branches are selected.
         let reads = request.plan(Plan { writes: false, page_keys, omits_values });
         let (revision, result) = match Box::pin(read(call, reads, consistency)).await {
+            Ok(read) => read,
             Err(error) if omits_values && may_list_too_many_keys(&error) => {
                 omits_values = false;
                 continue;
             }
-            read => read?,
+            Err(error) => return Err(error.into()),
         };
         match request.first_failed_read(&result) {
-            None if !writes => return Ok(Executed::new(request, result, revision)),
-            Some((at, error)) if error.code != ErrorCode::FutureRevision || at > revision => {
-                return Err(error.clone().into());
-            }
-            _ if now() < deadline => {}
-            _ => {
-                let detail = "other clients kept changing the leases of the keys";
-                return Err(Error::new(ErrorCode::Timeout, detail).retry_after(100).into());
-            }
+            // The revision did not exist yet during the preparation, but it does now.
+            Some((at, error)) if error.code == ErrorCode::FutureRevision && at <= revision => {}
+            Some((_, error)) => return Err(error.clone().into()),
+            // No selected read has failed, so the lease of a key or the selected branch has changed in between.
+            None if writes => {}
+            None => return Ok(Executed::new(request, result, revision)),
+        }
+        if now() >= deadline {
+            let detail = "other clients kept changing the leases of the keys";
+            return Err(Error::new(ErrorCode::Timeout, detail).retry_after(100).into());
         }
     }
+}
+
+fn command_of(transaction: Transaction) -> Command {
+    Command { writes: vec![Write::Transaction(Box::new(transaction))], ..Command::default() }
 }
 
 /// The node can refuse lists without values as too much work. It accepts them with values, because it can then end them early.
@@ -105,11 +120,13 @@ pub async fn delete_in_steps<E: From<Error>>(
     wants_previous: bool,
     claim: impl Fn(usize) -> Result<(), E>,
 ) -> Result<(Revision, Selection), E> {
-    let (mut selection, all) = (Selection::default(), Query::default());
+    let mut selection = Selection::default();
     if wants_previous {
         let keys = (range.clone(), None);
+        let all = Query::default();
         (_, selection) = range::read(call, keys, &all, Consistency::Linearizable, claim).await?;
     }
+    // The read may have used up the deadline.
     let written = call.restarted().queue_delete(range).await?;
     let [WriteResult::Deleted { count, .. }] = written.results[..] else {
         return Err(unexpected().into());
@@ -119,6 +136,7 @@ pub async fn delete_in_steps<E: From<Error>>(
 
 /// Separates the errors of a read that belong to its step from those that end the transaction.
 enum ReadError<E> {
+    /// The revision is not readable. That matters only if the branch of the read is selected.
     Revision(Error),
     Other(E),
 }
@@ -132,7 +150,8 @@ impl<E: From<Error>> From<Error> for ReadError<E> {
     }
 }
 
-/// Reads the earlier revisions, and the leases that puts keep.
+/// Reads the earlier revisions, and the leases that puts keep, and stores them in their steps. It does so for all branches,
+/// because the comparisons have not been made yet.
 async fn prepare<E: From<Error>>(
     call: &Call,
     request: &mut Request,
@@ -140,26 +159,34 @@ async fn prepare<E: From<Error>>(
     oldest: impl Fn() -> Revision,
     claim: impl Fn(usize) -> Result<(), E>,
 ) -> Result<(), E> {
-    let (call, mut held) = (call.clone().with_follow_up(true), 0);
+    // The transaction itself counts for the quota of the caller, and these reads do not.
+    let call = call.clone().with_follow_up(true);
+    let mut held_bytes = 0;
     for step in request.leaves() {
         match step {
             Kind::PastRead { range, at, query, result } => {
-                let claim = |bytes| claim(held + bytes).map_err(ReadError::Other);
+                // `claim` takes the total, which includes the results of the earlier reads.
+                let claim = |bytes| claim(held_bytes + bytes).map_err(ReadError::Other);
                 let keys = (range.clone(), Some(*at));
                 let read = range::read(&call, keys, query, consistency, claim).await;
                 *result = match read {
                     Err(ReadError::Other(error)) => return Err(error),
                     Err(ReadError::Revision(error)) => Err(error),
+                    // The store can have more history than the caller may show.
                     Ok(_) if *at < oldest() => {
                         Err(Error::new(ErrorCode::Compacted, format!("revision {at} is compacted")))
                     }
                     Ok((_, selection)) => Ok(selection),
                 };
-                held += result.as_ref().map_or(0, |it| range::memory_bytes(&it.items));
+                if let Ok(selection) = result {
+                    held_bytes += range::memory_bytes(&selection.items);
+                }
             }
             Kind::Put { key, lease, keeps_lease: true, .. } => {
                 let get = Get { key: key.clone(), options: ReadOptions::default() };
-                *lease = Some(call.get(get, consistency).await?.record.map_or(0, |it| it.lease));
+                let stored = call.get(get, consistency).await?;
+                // A missing key has no lease. If it is still missing when the put is applied, the transaction fails.
+                *lease = Some(stored.record.map_or(0, |record| record.lease));
             }
             Kind::Put { .. } | Kind::Read { .. } | Kind::Delete { .. } | Kind::Transaction(_) => {}
         }
@@ -167,14 +194,17 @@ async fn prepare<E: From<Error>>(
     Ok(())
 }
 
+/// Executes a transaction without writes.
 async fn read(
     call: &Call,
     transaction: Transaction,
     consistency: Consistency,
 ) -> Result<(Revision, TransactionResult), Error> {
-    result_of(call.read_transaction(transaction, consistency).await?)
+    let outcome = call.read_transaction(transaction, consistency).await?;
+    result_of(outcome)
 }
 
+/// Returns the revision after a transaction, and its result.
 fn result_of(outcome: Outcome) -> Result<(Revision, TransactionResult), Error> {
     match outcome {
         Outcome::Written(mut written) => match written.results.pop() {

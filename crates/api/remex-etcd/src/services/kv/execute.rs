@@ -1,4 +1,7 @@
 //! Executes a transaction within the quota and the memory of the node, for `Txn` and for writes that need a transaction.
+//!
+//! A response must reserve its memory with a *claim*. If that fails, the transport waits for memory and runs the whole RPC
+//! again, which is safe only until something is written. So after the write, this module repeats only the reads.
 
 use remex_model::{Consistency, Revision};
 use remex_ops::transaction::{self, Request, StepResult};
@@ -13,25 +16,30 @@ pub(super) async fn execute(
     request: Request,
     consistency: Consistency,
 ) -> Result<(Revision, Vec<StepResult>), Status> {
+    // Only puts count for etcd's quota, so that a full store can still delete keys.
     if let Some(bytes) = request.put_bytes() {
         context.check_space(bytes, || request.put_keys()).await?;
     }
-    let (call, claim) = (&context.call, |bytes| range::claim(context, bytes));
+    let call = &context.call;
+    let claim = |bytes| range::claim(context, bytes);
+    // Clients of etcd must not read before their last compaction, even if the node still has that history.
     let oldest = || context.compaction_mark().max(Revision(1));
     let executed = transaction::execute(call, request, consistency, oldest, claim).await?;
-    let (revision, mut large_ranges) = (executed.revision(), Vec::new());
-    if executed.has_large_ranges() {
-        // The transport would wait for memory too, but then execute the transaction again.
-        let read = || executed.read_large_ranges(call, claim);
-        let result = Box::pin(context.repeat(&call.restarted(), read)).await;
-        large_ranges = result.map_err(|status| match executed.has_changes() {
-            true => applied_without_response(revision, &status),
-            false => status,
-        })?;
+    let revision = executed.revision();
+    if !executed.has_large_ranges() {
+        return Ok((revision, executed.into_results(Vec::new())));
     }
-    Ok((revision, executed.into_results(large_ranges)))
+
+    let read = || executed.read_large_ranges(call, claim);
+    let large_ranges = Box::pin(context.repeat(&call.restarted(), read)).await;
+    match large_ranges {
+        Ok(large_ranges) => Ok((revision, executed.into_results(large_ranges))),
+        Err(status) if executed.has_changes() => Err(applied_without_response(revision, &status)),
+        Err(status) => Err(status),
+    }
 }
 
+/// Returns the error for a read that has failed after the write. Its own status would tell the client that nothing was written.
 fn applied_without_response(revision: Revision, cause: &Status) -> Status {
     let message = format!(
         "the request was applied at revision {revision}, but the keys of its response cannot be read: {}",

@@ -1,6 +1,10 @@
 //! `/v1/kv/{key}`: one key. Most requests use this path.
 //!
-//! The handlers of GET and PUT do not keep the head of their request. So the HTTP library can reuse its read buffer.
+//! Every write parses its request into a [`KeyWrite`], adds its [`Write`], and executes or only checks the resulting command.
+//! The handlers decide nothing about the data: the node checks permissions, limits and conditions.
+//!
+//! For speed, the server usually calls [`handle`] directly, without the router. `get` and `put` are not `async`: they parse the
+//! head at once, and return a future that does not keep it. So the HTTP library can reuse its read buffer.
 
 use std::fmt::Display;
 use std::future::ready;
@@ -45,17 +49,20 @@ pub(crate) fn handle(
     body: impl Body<Data = Bytes, Error: Display> + Send + 'static,
     connection: Option<Connection>,
 ) -> Handler {
-    let handler = match parts.method {
+    let parsed = match parts.method {
         Method::PUT => put(call, &parts, body),
-        Method::PATCH => return boxed(change(Arc::clone(shared), call, parts, body)),
-        Method::DELETE => return boxed(async move { delete(&call, &parts).await }),
+        Method::PATCH => Ok(boxed(change(Arc::clone(shared), call, parts, body))),
+        Method::DELETE => Ok(boxed(async move { delete(&call, &parts).await })),
         // The only other methods in the table are GET and HEAD.
         _ => get(shared, call, parts, connection),
     };
-    handler.unwrap_or_else(|error| boxed(ready(Err(error.into()))))
+    match parsed {
+        Ok(handler) => handler,
+        Err(error) => boxed(ready(Err(error.into()))),
+    }
 }
 
-/// Handles a request that has not taken the fast path.
+/// Handles a request that has come through the router.
 pub(super) fn routed(
     State(shared): Shared,
     Extension(call): Extension<Call>,
@@ -76,9 +83,11 @@ fn get(
     connection: Option<Connection>,
 ) -> Result<Handler, Error> {
     let query = Query::parse(parts.uri.query(), &GET_PARAMETERS)?;
-    if query.text("wait").is_some() || query.text("after").is_some() {
+    let waits_for_change = query.text("wait").is_some() || query.text("after").is_some();
+    if waits_for_change {
         let shared = Arc::clone(shared);
         return Ok(boxed(async move {
+            // The query borrows from the head, so it cannot move into the future together with it.
             let query = Query::parse(parts.uri.query(), &GET_PARAMETERS)?;
             long_poll::get(&shared.server, &call, &parts, &query).await
         }));
@@ -87,6 +96,7 @@ fn get(
     let Some(connection) = connection else {
         return Ok(boxed(async move { read.respond(&call).await }));
     };
+    // The size of the value is unknown before the read. If it finds no memory, the server waits and reads again.
     let server = Arc::clone(&shared.server);
     Ok(boxed(async move {
         let respond = || read.respond(&call).map(IntoResponse::into_response);
@@ -101,18 +111,18 @@ fn put(
 ) -> Result<Handler, Error> {
     let query = Query::parse(parts.uri.query(), &PUT_PARAMETERS)?;
     let key = path::key(parts.uri.path(), &query)?;
-    let media = media::of(&parts.headers);
     let from_revision = query.revision("from_rev")?;
+    // The errors of these two wait until the body is read, because an earlier response would close the connection.
+    let media = media::of(&parts.headers);
     let mut parsed = KeyWrite::parse(parts, &query, key);
     Ok(boxed(async move {
         let bytes_max = call.service().limits().value_bytes_max;
         let too_large = |length| Limits::value_too_large(length, bytes_max);
         let body = remex_server::read(body, bytes_max, call.deadline(), too_large).await?;
-        // An error before the end of the body would close the connection.
         let request = parsed.as_mut().map_err(|error| error.clone())?;
         let value = match from_revision {
             None => convert::value(media?, body)?,
-            // The box keeps the future of other puts small.
+            // This put restores an earlier value. The box keeps the future of other puts small.
             Some(at) => Box::pin(revert::earlier_value(&call, &request.key, at, &body)).await?,
         };
         let lease = request.lease.unwrap_or_default();
@@ -125,7 +135,7 @@ fn put(
     }))
 }
 
-/// Changes a part of the value, or the lease.
+/// Handles PATCH, which changes a part of the value. A request without a patch changes only the lease.
 async fn change(
     shared: Arc<NativeState>,
     call: Call,
@@ -147,7 +157,8 @@ async fn change(
 
 /// Attaches a key to a lease, or detaches the key. The value stays the same.
 async fn set_lease(call: &Call, parts: &Parts, query: &Query<'_>) -> HandlerResult {
-    let mut request = KeyWrite::parse(parts, query, path::key(parts.uri.path(), query)?)?;
+    let key = path::key(parts.uri.path(), query)?;
+    let mut request = KeyWrite::parse(parts, query, key)?;
     let lease = request.lease.ok_or_else(|| {
         Error::new(ErrorCode::BadRequest, "the request has neither `ttl` nor `lease`")
             .hint("add ?ttl=30s, ?lease=ID, or ?lease=0 to detach the key from its lease")
@@ -162,7 +173,8 @@ async fn set_lease(call: &Call, parts: &Parts, query: &Query<'_>) -> HandlerResu
 
 async fn delete(call: &Call, parts: &Parts) -> HandlerResult {
     let query = Query::parse(parts.uri.query(), &["prev", "pretty", "name", "dry_run"])?;
-    let mut request = KeyWrite::parse(parts, &query, path::key(parts.uri.path(), &query)?)?;
+    let key = path::key(parts.uri.path(), &query)?;
+    let mut request = KeyWrite::parse(parts, &query, key)?;
     request.writes.push(Write::Delete { key: request.key.clone() });
     if request.is_dry_run {
         return Box::pin(request.check(call)).await;
@@ -184,11 +196,15 @@ async fn delete(call: &Call, parts: &Parts) -> HandlerResult {
 /// A request that writes one key.
 struct KeyWrite {
     key: Key,
+    /// The lease from `lease`, or a new one for `ttl`. `Some(0)` detaches the key from its lease.
     lease: Option<u64>,
     /// Begins with the creation of the lease for `ttl`. The handler adds the write of the key.
     writes: Vec<Write>,
+    /// From headers such as `If-Match`.
     conditions: Vec<Condition>,
+    /// From the header `Idempotency-Key`.
     request_key: Option<RequestKey>,
+    /// Whether the response includes the replaced record.
     wants_prev: bool,
     is_dry_run: bool,
     is_pretty: bool,
@@ -196,10 +212,13 @@ struct KeyWrite {
 
 impl KeyWrite {
     fn parse(parts: &Parts, query: &Query<'_>, key: Key) -> Result<Self, Error> {
-        let lease = lease::of_key(query, &parts.headers)?;
+        let (lease, grant) = match lease::of_key(query, &parts.headers)? {
+            Some(lease) => (Some(lease.id), lease.grant),
+            None => (None, None),
+        };
         Ok(Self {
-            lease: lease.as_ref().map(|lease| lease.id),
-            writes: lease.and_then(|lease| lease.grant).into_iter().collect(),
+            lease,
+            writes: Vec::from_iter(grant),
             wants_prev: query.flag("prev")?,
             is_dry_run: query.flag("dry_run")?,
             is_pretty: query.flag("pretty")?,
@@ -209,6 +228,7 @@ impl KeyWrite {
         })
     }
 
+    /// Moves the writes into a command. The conditions stay, because the response to a refusal describes the failed one.
     fn take_command(&mut self) -> Command {
         Command {
             request_key: self.request_key.take(),
@@ -218,17 +238,23 @@ impl KeyWrite {
         }
     }
 
+    /// Responds to a dry run.
     async fn check(&mut self, call: &Call) -> HandlerResult {
-        dry_run::write(call, self.take_command().into(), self.wants_prev, self.is_pretty).await
+        let command = self.take_command();
+        dry_run::write(call, command.into(), self.wants_prev, self.is_pretty).await
     }
 
+    /// Executes the command. A condition that does not hold becomes an error response here.
     async fn execute(&mut self, call: &Call) -> Result<Written, Problem> {
         let command = self.take_command();
-        convert::written(call.write_with(command, self.wants_prev).await?, &self.conditions)
+        let outcome = call.write_with(command, self.wants_prev).await?;
+        convert::written(outcome, &self.conditions)
     }
 
+    /// Responds to a put, or to a change of the lease, which has the same result.
     fn put_response(&self, written: &Written) -> HandlerResult {
         let lease = self.lease.unwrap_or_default();
+        // With `ttl`, the result of the new lease precedes that of the put.
         let [granted @ .., WriteResult::Put { create_revision, version, previous }] =
             &written.results[..]
         else {
@@ -243,7 +269,7 @@ impl KeyWrite {
             revision: written.revision.get(),
             create_revision: create_revision.get(),
             version: *version,
-            lease: (lease != 0).then(|| lease::text(lease)),
+            lease: if lease == 0 { None } else { Some(lease::text(lease)) },
             ttl_ms,
             prev: self.prev(written, previous.as_ref()),
         };
@@ -256,15 +282,17 @@ impl KeyWrite {
         Ok(response)
     }
 
-    /// Returns the field `prev` of a response. The outcome of a repeated write has no previous record, so the response then
-    /// has no such field.
+    /// Returns the field `prev` of a response. `None` omits the field, and `Some(None)` is `null` for a key that did not exist.
     fn prev<'a>(
         &'a self,
         written: &Written,
         previous: Option<&'a Record>,
     ) -> Option<Option<RecordBody<'a>>> {
-        let is_known = !written.repeated || previous.is_some();
-        (self.wants_prev && is_known)
-            .then(|| previous.map(|record| RecordBody::new(&self.key, record)))
+        // The stored outcome of a repeated write has no previous record, so `null` could be false.
+        let is_unknown = written.repeated && previous.is_none();
+        if !self.wants_prev || is_unknown {
+            return None;
+        }
+        Some(previous.map(|record| RecordBody::new(&self.key, record)))
     }
 }

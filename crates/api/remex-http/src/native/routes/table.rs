@@ -5,6 +5,23 @@
 //!
 //! For every request, the server identifies the caller, checks the access, takes the shares of the common limits, and reserves
 //! memory for the decoded payload. Only then does the handler run, which reads at most that payload.
+//!
+//! In a row, `POST(write_batch, batch::write, Write, Writes)` names the method, its id in the OpenAPI document, its handler,
+//! the [`Access`] that the caller needs for at least one key, and the kind of its body. The node later checks the keys
+//! themselves. These calls can follow a row:
+//!
+//! | call | meaning |
+//! |---|---|
+//! | `route` | the label in the metrics, and the memory for the response |
+//! | `listed` | the line on the start page: the end of the path, and a description |
+//! | `or_empty` | the handler also gets the path if its last placeholder is empty |
+//! | `with_subpaths` | unknown paths below this one have the same route |
+//! | `computing` | the handler can compute for seconds, so such requests get only a small share of the memory |
+//! | `job` | the handler keeps much data, so only a few run at a time |
+//! | `monitoring` | the path also works on a node without free connections or memory |
+//! | `without_reservation` | a short request does not wait for memory |
+//! | `login` | the credentials are in the body |
+//! | `static_file` | the response is a file of the program, to which any web page may link |
 
 use axum::handler::Handler;
 use http::Method;
@@ -25,8 +42,7 @@ use crate::route::Route::{
     Batch, Cluster, Health, Key, Keys, Lock, Node, Snapshot, Transaction, Watch,
 };
 
-/// The row of a path. Each method has the id under which the module `description` describes it, a handler of axum, its
-/// [`Access`], and its [`Payload`] unless that is short.
+/// Creates the [`Row`] of a path from its methods. The module `description` describes each method under its id.
 macro_rules! row {
     ($path:expr, $($method:ident($id:ident, $handler:path, $access:ident $(, $payload:ident)?)),+) => {{
         const OPERATIONS: &[Operation] = &[$(Operation {
@@ -34,6 +50,7 @@ macro_rules! row {
             #[cfg(test)]
             id: stringify!($id),
             access: Access::$access,
+            // The array begins with the given payload, if there is one.
             payload: [$(Payload::$payload,)? Payload::Short][0],
             handler: |request, state| Handler::call($handler, request, state),
         }),+];
@@ -55,6 +72,7 @@ pub(crate) const KEY: Row = row!(
 
 /// All rows, in the order of the start page.
 pub(super) static ROUTES: &[Row] = &[
+    // Keys and their history.
     KEY,
     row!(
         "/v1/kv",
@@ -104,6 +122,7 @@ pub(super) static ROUTES: &[Row] = &[
     row!("/v1/forget", POST(forget_key, forget::erase, Admin, Fields))
         .route(Keys)
         .listed("", "erase the earlier values of a key"),
+    // Objects of Kubernetes.
     row!("/v1/kube/objects", GET(get_kube_objects, kube::objects::get, Read))
         .route(Keys)
         .computing()
@@ -128,6 +147,7 @@ pub(super) static ROUTES: &[Row] = &[
         .route(Keys)
         .computing()
         .listed("", "whether the workloads in a ?namespace= run"),
+    // Transactions, leases, locks and sessions.
     row!("/v1/txn", POST(run_transaction, transaction::execute, AnyPermission, Writes))
         .route(Transaction)
         .listed("", "transaction with conditions"),
@@ -159,7 +179,7 @@ pub(super) static ROUTES: &[Row] = &[
         .listed("", "open a session, in which a retry is applied once"),
     row!("/v1/sessions/{session}", DELETE(close_session, sessions::close, AnyPermission))
         .listed("{id}", "close a session"),
-    // A node that joins by URL reads the peer address here, without credentials.
+    // The cluster. A node that joins by URL reads the peer address here, without credentials.
     row!("/v1/node", GET(get_node, cluster::node, Anyone))
         .route(Node)
         .monitoring()
@@ -204,6 +224,7 @@ pub(super) static ROUTES: &[Row] = &[
     row!("/v1/cluster/join-tokens", POST(create_join_token, certificates::create_join_token, Root))
         .route(Cluster)
         .listed("", "create a token for a new node"),
+    // Settings, the audit log and quotas.
     row!(
         "/v1/settings",
         GET(list_settings, settings::list, User),
@@ -236,6 +257,7 @@ pub(super) static ROUTES: &[Row] = &[
     )
     .route(Cluster)
     .listed("{name}", "show, set or remove a quota"),
+    // Users, roles and tokens.
     row!("/v1/auth/status", GET(get_auth_status, auth::status, User)),
     row!("/v1/auth/enable", POST(enable_auth, auth::enable, Root)),
     row!("/v1/auth/disable", POST(disable_auth, auth::disable, Root)),
@@ -288,6 +310,7 @@ pub(super) static ROUTES: &[Row] = &[
         POST(create_token, auth::create_token, Root)
     ),
     row!("/v1/auth/tokens/{id}", DELETE(revoke_token, auth::revoke_token, User)).or_empty(),
+    // Snapshots and backups.
     row!("/v1/snapshot", GET(download_snapshot, node::snapshot, Root))
         .route(Snapshot)
         .listed("", "download a snapshot"),
@@ -308,6 +331,7 @@ pub(super) static ROUTES: &[Row] = &[
     .listed("", "set or end the backup schedule"),
     row!("/v1/backups/jobs/{job}", GET(get_backup_job, backups::job, Root)).route(Cluster),
     row!("/v1/backups/files", GET(list_backup_files, backups::files, Root)).route(Cluster),
+    // This node: its log, console, metrics, health and documentation.
     row!(
         "/v1/log-level",
         GET(get_log_level, node::log_level, User),
@@ -340,6 +364,7 @@ pub(super) static ROUTES: &[Row] = &[
     row!("/", GET(list_paths, start_page, User)),
 ];
 
+/// Responds to `GET /` with the listed rows. Spaces at the end of a listed path only align its columns.
 async fn start_page(state: Shared, parts: Parts) -> HandlerResult {
     let lines: Vec<_> = ROUTES.iter().filter_map(Row::line).collect();
     cluster::start_page(&state, &parts, &lines.join("\n"))

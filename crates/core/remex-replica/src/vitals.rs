@@ -6,7 +6,7 @@
 //! ```text
 //! u8 0xf0, u8 version, u8 is leader, u64 sent, u64 echo, u64 held,
 //! u64 used, u64 free, u8 full, u8 has checkpoint, u64 index, u64 state hash,
-//! marks (encoded by `Marks`), u32 sessions, each: u64 member, u64 session
+//! marks (encoded by `Marks`), u32 run ids, each: u64 member, u64 run id
 //! ```
 
 use bytes::Bytes;
@@ -33,7 +33,7 @@ pub struct Vitals {
     /// values has lost data.
     pub marks: Marks,
     /// The connected members, each with the random number of the current run of its process.
-    pub sessions: Vec<(NodeId, u64)>,
+    pub run_ids: Vec<(NodeId, u64)>,
 }
 
 /// Timestamps to measure the round trip between two members, in microseconds.
@@ -77,10 +77,10 @@ impl Vitals {
         encoder.u64(index.get());
         encoder.u64(hash);
         self.marks.encode(&mut encoder);
-        encoder.count(self.sessions.len());
-        for (id, session) in &self.sessions {
+        encoder.count(self.run_ids.len());
+        for (id, run_id) in &self.run_ids {
             encoder.u64(id.get());
-            encoder.u64(*session);
+            encoder.u64(*run_id);
         }
     }
 
@@ -107,12 +107,12 @@ impl Vitals {
         let index = Index(decoder.u64("checkpoint")?);
         let hash = decoder.u64("state hash")?;
         let marks = Marks::decode(&mut decoder)?;
-        let sessions = decoder.list(16, "number of sessions", |decoder| {
-            Ok((NodeId(decoder.u64("connected member")?), decoder.u64("session")?))
+        let run_ids = decoder.list(16, "number of run ids", |decoder| {
+            Ok((NodeId(decoder.u64("connected member")?), decoder.u64("run id")?))
         })?;
         decoder.finish()?;
         let checkpoint = has_checkpoint.then_some((index, hash));
-        Ok(Self { leads, stamp, disk, checkpoint, marks, sessions })
+        Ok(Self { leads, stamp, disk, checkpoint, marks, run_ids })
     }
 }
 
@@ -135,7 +135,7 @@ mod tests {
             disk: DiskUsage { used_bytes: 7, free_bytes: 8, full: true },
             checkpoint: Some((Index(64), 0xfeed)),
             marks,
-            sessions: vec![(NodeId(2), 77), (NodeId(5), 78)],
+            run_ids: vec![(NodeId(2), 77), (NodeId(5), 78)],
         };
         for vitals in [full, Vitals::default()] {
             let mut out = Vec::new();

@@ -81,7 +81,7 @@ impl Running {
         if !self.ticks.is_multiple_of(VITALS_TICKS) {
             return;
         }
-        process.vitals.sessions = process.connected.iter().map(|(&id, &run)| (id, run)).collect();
+        process.vitals.run_ids = process.connected.iter().map(|(&id, &run)| (id, run)).collect();
         let mut out = Vec::new();
         process.vitals.encode(&mut out);
         let bytes = Bytes::from(out);

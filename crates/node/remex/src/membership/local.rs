@@ -180,7 +180,7 @@ impl LocalNode {
             PeerResponse::Description { member, phase, pristine }
                 if member.name == remote.node.name =>
             {
-                let is_running = remote.session != 0;
+                let is_running = remote.run_id != 0;
                 Ok(NodeDescription { member, phase, pristine, is_running })
             }
             _ => {

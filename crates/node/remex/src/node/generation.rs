@@ -317,7 +317,7 @@ fn thread_error(error: std::io::Error) -> OpenError {
 fn replica_settings(config: &Config, sizes: &StorageSizes, cluster: &Cluster) -> Settings {
     Settings {
         node: cluster.local_member.id,
-        run_id: cluster.session,
+        run_id: cluster.run_id,
         tick: Duration::from_millis(recovery::tick_ms(config)),
         buffer_bytes_max: sizes.buffer_bytes.saturating_mul(3),
         segment_bytes: sizes.segment_bytes,

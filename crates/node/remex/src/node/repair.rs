@@ -108,8 +108,8 @@ async fn fetch_engine(
     position: Mark,
 ) -> Result<Step, OpenError> {
     let NodeContext { local, directory, snapshot_dir, .. } = node_context;
-    let (purpose, session) = (Purpose::Fetch, random::id()?);
-    let handshake = Handshake { purpose, session, position, ..local.handshake() };
+    let (purpose, run_id) = (Purpose::Fetch, random::id()?);
+    let handshake = Handshake { purpose, run_id, position, ..local.handshake() };
     let addresses = addresses(node_context);
     let mut logged = String::new();
     loop {

@@ -63,7 +63,7 @@ impl Fuzzer {
             stamp: Stamp { sent_us, echo_us, held_us },
             checkpoint: Some((Index(index), hash)),
             marks: [(NodeId(self.id()), mark)].into_iter().collect(),
-            sessions: vec![(NodeId(self.id()), self.number())],
+            run_ids: vec![(NodeId(self.id()), self.number())],
             ..Vitals::default()
         }
     }

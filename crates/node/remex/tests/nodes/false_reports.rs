@@ -26,7 +26,7 @@ pub(super) fn handshake(purpose: u8, cluster: u64, node: &Member) -> Vec<u8> {
     encoder.u8(purpose);
     encoder.u64(cluster);
     node.encode(&mut encoder);
-    // The session, and the end of the log.
+    // The run id, and the end of the log.
     [1, HUGE, HUGE].into_iter().for_each(|number| encoder.u64(number));
     encoder.bytes(b"0.1.0");
     // The oldest and the newest supported version, and no extensions.
@@ -107,8 +107,8 @@ async fn lie(address: &str, cluster: u64, (liar, to): (&Member, NodeId), members
         let marks = members.iter().map(|&id| (id, mark)).collect::<Marks>();
         let mut vitals = Vec::new();
         // The faulty member also reports that it is connected to other processes of all members.
-        let sessions = members.iter().map(|&id| (id, u64::MAX)).collect();
-        Vitals { leads: true, marks, sessions, ..Vitals::default() }.encode(&mut vitals);
+        let run_ids = members.iter().map(|&id| (id, u64::MAX)).collect();
+        Vitals { leads: true, marks, run_ids, ..Vitals::default() }.encode(&mut vitals);
         send(&mut stream, &vitals).await;
     }
     for term in [1, 2, 3, 4, HUGE] {

@@ -353,7 +353,7 @@ impl PeerConnection {
     ) -> Self {
         let (cluster, inbox) = (Arc::clone(&replica.cluster), Arc::clone(&replica.inbox));
         peer.update_info(remote);
-        let close_signal = peer.connect(Direction::Inbound, remote.session);
+        let close_signal = peer.connect(Direction::Inbound, remote.run_id);
         cluster.record_contact(&peer);
         peer.has_connected.notify_one();
         cluster.vitals_due.notify_one();

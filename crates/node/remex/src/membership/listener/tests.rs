@@ -92,11 +92,11 @@ impl Port {
         let status = Arc::new(PublishedStatus::default());
         follow(&status, position);
         status.set_revision(Revision(7));
-        let session = 70 + self.local_member().id.get();
+        let run_id = 70 + self.local_member().id.get();
         let cluster = Cluster::new(
             OURS,
             self.local_member(),
-            session,
+            run_id,
             status,
             marks,
             crate::Security::default(),
@@ -140,7 +140,7 @@ async fn members_connect_and_exchange_vitals() {
     wait::until_async("a round trip", async || peer.round_trip_us().is_some()).await;
     assert!(cluster.is_alive(&peer));
     let vitals = peer.vitals().unwrap();
-    assert_eq!(vitals.sessions, [(NodeId(1), 71)]);
+    assert_eq!(vitals.run_ids, [(NodeId(1), 71)]);
     assert!(!vitals.leads);
 
     // A member that stops closes its own connection to this node, and the connection that this node opened.

@@ -68,7 +68,7 @@ fn handshake(cluster: ClusterId) -> Handshake {
         purpose: Purpose::Ask,
         cluster: Some(cluster),
         node: member(7),
-        session: 1,
+        run_id: 1,
         position: Mark { term: Term(1), ..Mark::default() },
         version: "0.1.0".to_owned(),
         program_commit: None,

@@ -64,7 +64,7 @@ impl Cluster {
 
     /// Returns the refusal for a remote node that has the node id of this node.
     fn refuse_own_id(&self, remote: &Handshake) -> Refusal {
-        if remote.session == self.session {
+        if remote.run_id == self.run_id {
             let reason = format!("{} has connected to its own address", self.local_member.name);
             return Refusal::new(RefusalCode::Other, reason);
         }
@@ -95,20 +95,20 @@ impl Cluster {
         let refuse = |reached: &str| {
             Refusal::new(RefusalCode::Clone, self.describe_duplicate(remote, reached))
         };
-        let has_other_process = peer.session().is_some_and(|session| session != remote.session);
+        let has_other_process = peer.run_id().is_some_and(|run_id| run_id != remote.run_id);
         // An open connection alone proves nothing, because a machine that has lost its power does not close it.
         if has_other_process && self.has_recent_contact(peer) {
             return Err(refuse(&self.local_member.name));
         }
-        if let Some(witness) = self.find_conflicting_peer(peer.id, remote.session) {
+        if let Some(witness) = self.find_conflicting_peer(peer.id, remote.run_id) {
             return Err(refuse(&self.name(witness)));
         }
         Ok(())
     }
 
     /// Detects two processes with the same node id. Returns a peer that is connected to another process of
-    /// node `id` than `session`, if that process takes precedence.
-    pub(crate) fn find_conflicting_peer(&self, id: NodeId, session: u64) -> Option<NodeId> {
+    /// node `id` than `run_id`, if that process takes precedence.
+    pub(crate) fn find_conflicting_peer(&self, id: NodeId, run_id: u64) -> Option<NodeId> {
         let leader = self.leader();
         // The process that is connected to the leader takes precedence, so the leader keeps its own connection.
         if leader == Some(self.local_member.id) {
@@ -120,17 +120,17 @@ impl Cluster {
                 continue;
             }
             let Some(vitals) = witness.recent_vitals() else { continue };
-            let connection = vitals.sessions.iter().find(|(node, _)| *node == id);
-            let Some(&(_, other_session)) = connection else { continue };
+            let connection = vitals.run_ids.iter().find(|(node, _)| *node == id);
+            let Some(&(_, other_run_id)) = connection else { continue };
             let other_takes_precedence = match leader {
-                Some(leader) => witness.id == leader && vitals.leads && other_session != session,
+                Some(leader) => witness.id == leader && vitals.leads && other_run_id != run_id,
                 // Without a leader, the higher number takes precedence, so that all nodes decide alike. But a faulty
-                // witness may report a false number. It is then usually connected to the process `session`, so
+                // witness may report a false number. It is then usually connected to the process `run_id`, so
                 // that process must confirm that it has no such connection.
                 None => {
-                    other_session > session
+                    other_run_id > run_id
                         && peers.get(&id).is_some_and(|suspect| {
-                            suspect.lacks_connection_from(witness.id, session)
+                            suspect.lacks_connection_from(witness.id, run_id)
                         })
                 }
             };
@@ -238,7 +238,7 @@ mod tests {
             purpose: Purpose::Replicate,
             cluster: Some(ClusterId(9)),
             node: member(id),
-            session: 1000 * id,
+            run_id: 1000 * id,
             position: Mark { term: Term(4), index: Index(50) },
             version: "0.1.0".to_owned(),
             program_commit: None,
@@ -260,9 +260,9 @@ mod tests {
     }
 
     /// Returns a connected peer.
-    fn connect(cluster: &Cluster, id: u64, session: u64) -> Arc<Peer> {
-        let peer = cluster.admit(&Handshake { session, ..handshake(id) }).unwrap();
-        peer.connect(Direction::Inbound, session);
+    fn connect(cluster: &Cluster, id: u64, run_id: u64) -> Arc<Peer> {
+        let peer = cluster.admit(&Handshake { run_id, ..handshake(id) }).unwrap();
+        peer.connect(Direction::Inbound, run_id);
         cluster.record_contact(&peer);
         peer
     }
@@ -395,10 +395,10 @@ mod tests {
     fn first_of_two_processes_with_one_id_stays() {
         let cluster = cluster(Marks::default());
         let peer = connect(&cluster, 2, 5);
-        let copy = Handshake { session: 6, ..handshake(2) };
+        let copy = Handshake { run_id: 6, ..handshake(2) };
         assert_eq!(refused(&cluster, &copy).code, RefusalCode::Clone);
         assert!(
-            cluster.admit(&Handshake { session: 5, ..handshake(2) }).is_ok(),
+            cluster.admit(&Handshake { run_id: 5, ..handshake(2) }).is_ok(),
             "the same process reconnects"
         );
         let again = peer.connect(Direction::Inbound, 5);
@@ -407,7 +407,7 @@ mod tests {
         // The node id of the other node is the id of this node. So it is this node itself, or a copy of its
         // data directory.
         assert_eq!(
-            refused(&cluster, &Handshake { session: 7, ..handshake(1) }).code,
+            refused(&cluster, &Handshake { run_id: 7, ..handshake(1) }).code,
             RefusalCode::Clone
         );
         assert_eq!(refused(&cluster, &handshake(1)).code, RefusalCode::Other);
@@ -419,9 +419,9 @@ mod tests {
         follow(&cluster, Some(NodeId(3)));
         let second = connect(&cluster, 2, 5);
         let leader = connect(&cluster, 3, 3000);
-        let vitals = |leads, session| Vitals {
+        let vitals = |leads, run_id| Vitals {
             leads,
-            sessions: vec![(NodeId(2), session)],
+            run_ids: vec![(NodeId(2), run_id)],
             ..Vitals::default()
         };
         cluster.receive_vitals(&leader, vitals(true, 5));
@@ -430,7 +430,7 @@ mod tests {
         assert_eq!(cluster.find_conflicting_peer(NodeId(2), 5), Some(NodeId(3)));
         drop(second);
         let refusal =
-            cluster.admit(&Handshake { session: 5, ..handshake(2) }).map(|_| ()).unwrap_err();
+            cluster.admit(&Handshake { run_id: 5, ..handshake(2) }).map(|_| ()).unwrap_err();
         assert_eq!(refusal.code, RefusalCode::Clone);
         assert!(
             refusal.reason.contains("n3"),
@@ -443,19 +443,19 @@ mod tests {
     }
 
     #[test]
-    fn process_with_higher_session_takes_precedence_without_leader() {
+    fn process_with_higher_run_id_takes_precedence_without_leader() {
         let cluster = cluster(Marks::default());
         follow(&cluster, None);
         let second = connect(&cluster, 2, 5);
         let third = connect(&cluster, 3, 3000);
         let connected_to =
-            |id, session| Vitals { sessions: vec![(NodeId(id), session)], ..Vitals::default() };
+            |id, run_id| Vitals { run_ids: vec![(NodeId(id), run_id)], ..Vitals::default() };
         cluster.receive_vitals(&third, connected_to(2, 4));
         cluster.receive_vitals(&second, Vitals::default());
         assert_eq!(cluster.find_conflicting_peer(NodeId(2), 5), None);
         cluster.receive_vitals(&third, connected_to(2, 6));
         assert_eq!(cluster.find_conflicting_peer(NodeId(2), 5), Some(NodeId(3)));
-        // Node 3 reports a false session number, because it is connected to this process of node 2.
+        // Node 3 reports a false run id, because it is connected to this process of node 2.
         cluster.receive_vitals(&second, connected_to(3, 3000));
         assert_eq!(cluster.find_conflicting_peer(NodeId(2), 5), None);
         // The process has sent no status message yet.
@@ -469,8 +469,8 @@ mod tests {
         let second = connect(&cluster, 2, 5);
         let third = connect(&cluster, 3, 3000);
         cluster.receive_vitals(&third, Vitals { leads: true, ..Vitals::default() });
-        let sessions = vec![(NodeId(3), u64::MAX)];
-        cluster.receive_vitals(&second, Vitals { leads: true, sessions, ..Vitals::default() });
+        let run_ids = vec![(NodeId(3), u64::MAX)];
+        cluster.receive_vitals(&second, Vitals { leads: true, run_ids, ..Vitals::default() });
         assert_eq!(cluster.find_conflicting_peer(NodeId(3), 3000), None);
     }
 
@@ -494,8 +494,8 @@ mod tests {
         let leader = connect(&cluster, 3, 3000);
         let peer = cluster.admit(&handshake(2)).unwrap();
         let close_signal = peer.connect(Direction::Inbound, 2000);
-        let sessions = vec![(NodeId(2), 2001)];
-        cluster.receive_vitals(&leader, Vitals { leads: true, sessions, ..Vitals::default() });
+        let run_ids = vec![(NodeId(2), 2001)];
+        cluster.receive_vitals(&leader, Vitals { leads: true, run_ids, ..Vitals::default() });
         close_signal.notified().await;
         let close_signal = peer.connect(Direction::Outbound, 2000);
         update(&cluster, &members(&[1, 3]));
@@ -503,14 +503,14 @@ mod tests {
     }
 
     #[test]
-    fn vitals_contain_sessions_and_timestamps() {
+    fn vitals_contain_run_ids_and_timestamps() {
         let cluster = cluster(Marks::default());
         let peer = connect(&cluster, 2, 5);
         let mut vitals = Vitals::default();
         vitals.stamp.sent_us = 77;
         cluster.receive_vitals(&peer, vitals);
         let told = cluster.vitals_for(&peer);
-        assert_eq!(told.sessions, [(NodeId(2), 5)]);
+        assert_eq!(told.run_ids, [(NodeId(2), 5)]);
         assert!(told.leads && told.stamp.echo_us == 77 && told.stamp.sent_us > 0);
         assert_eq!(peer.round_trip_us(), None);
         let mut vitals = Vitals::default();

@@ -60,7 +60,7 @@ pub(crate) struct Cluster {
     moved_to: Mutex<Option<String>>,
     /// Random number that the replica of this node chooses at each start. It distinguishes two processes with
     /// the same node id.
-    pub(crate) session: u64,
+    pub(crate) run_id: u64,
     pub(crate) security: Security,
     /// The zero point of the timestamps in status messages.
     started: Instant,
@@ -90,7 +90,7 @@ impl Cluster {
     pub(crate) fn new(
         id: ClusterId,
         local_member: Member,
-        session: u64,
+        run_id: u64,
         status: Arc<PublishedStatus>,
         marks: Marks,
         security: Security,
@@ -99,7 +99,7 @@ impl Cluster {
             id,
             local_member,
             moved_to: Mutex::default(),
-            session,
+            run_id,
             security,
             started: Instant::now(),
             status,
@@ -118,7 +118,7 @@ impl Cluster {
     pub(crate) fn handshake(&self) -> Handshake {
         Handshake {
             purpose: Purpose::Replicate,
-            session: self.session,
+            run_id: self.run_id,
             position: self.position(),
             ..Handshake::idle(Some(self.id), self.local_member.clone())
         }
@@ -352,7 +352,7 @@ impl Cluster {
                 continue;
             }
             let Some(vitals) = peer.vitals() else { continue };
-            if vitals.sessions.iter().any(|(other, _)| *other == id) {
+            if vitals.run_ids.iter().any(|(other, _)| *other == id) {
                 connected.push(Arc::clone(peer));
             }
         }
@@ -362,17 +362,17 @@ impl Cluster {
     /// Returns the status message of this node for a peer.
     pub(crate) fn vitals_for(&self, peer: &Peer) -> Vitals {
         // From this list, the receiver learns whether it is connected to the same process of each node.
-        let mut sessions = Vec::new();
+        let mut run_ids = Vec::new();
         for other in self.peers.load().values() {
-            if let Some(session) = other.session()
+            if let Some(run_id) = other.run_id()
                 && self.has_recent_contact(other)
             {
-                sessions.push((other.id, session));
+                run_ids.push((other.id, run_id));
             }
         }
         let stamp = self.stamp_for(peer);
         let leads = self.leader() == Some(self.local_member.id);
-        Vitals { leads, stamp, sessions, ..lock(&self.vitals).clone() }
+        Vitals { leads, stamp, run_ids, ..lock(&self.vitals).clone() }
     }
 
     /// Returns the timestamps from which a peer computes the round trip.
@@ -401,7 +401,7 @@ impl Cluster {
         peer.set_vitals(vitals);
         // The message can reveal that any other peer runs twice, and that this node is connected to the wrong process.
         for other in self.peers.load().values() {
-            other.close_sessions(|session| self.find_conflicting_peer(other.id, session).is_some());
+            other.close_runs(|run_id| self.find_conflicting_peer(other.id, run_id).is_some());
         }
     }
 }

@@ -69,15 +69,15 @@ pub(crate) struct PeerInfo {
 #[derive(Clone, Debug)]
 struct Connection {
     /// Identifies the process at the other end.
-    session: u64,
+    run_id: u64,
     /// Tells the task of the connection to close it. It also identifies the connection.
     close_signal: Arc<Notify>,
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct ReceivedVitals {
-    /// The session of the process that has sent the message.
-    session: Option<u64>,
+    /// The run id of the process that has sent the message.
+    run_id: Option<u64>,
     pub(crate) vitals: Arc<Vitals>,
     pub(crate) at: Instant,
 }
@@ -135,9 +135,9 @@ impl Peer {
 
     /// Stores a new connection and closes the previous one of the same direction. The caller must close the
     /// new connection when the returned [`Notify`] is signalled.
-    pub(crate) fn connect(&self, side: Direction, session: u64) -> Arc<Notify> {
+    pub(crate) fn connect(&self, side: Direction, run_id: u64) -> Arc<Notify> {
         let close_signal = Arc::new(Notify::new());
-        let connection = Connection { session, close_signal: Arc::clone(&close_signal) };
+        let connection = Connection { run_id, close_signal: Arc::clone(&close_signal) };
         if let Some(older) = self.connection(side).replace(connection) {
             older.close_signal.notify_one();
         }
@@ -158,25 +158,25 @@ impl Peer {
     /// Closes all connections permanently, because the node is no longer a peer.
     pub(crate) fn retire(&self) {
         self.is_retired.store(true, Ordering::SeqCst);
-        self.close_sessions(|_| true);
+        self.close_runs(|_| true);
     }
 
     /// Closes the connections to the processes of this peer for which `should_close` returns true.
-    pub(crate) fn close_sessions(&self, should_close: impl Fn(u64) -> bool) {
+    pub(crate) fn close_runs(&self, should_close: impl Fn(u64) -> bool) {
         for side in [Direction::Inbound, Direction::Outbound] {
             // The copy releases the lock, because `should_close` may look at the connections of any peer.
             let connection = self.connection(side).clone();
             let Some(connection) = connection else { continue };
-            if should_close(connection.session) {
+            if should_close(connection.run_id) {
                 connection.close_signal.notify_one();
             }
         }
     }
 
-    /// Returns the session of the process that is connected to this node: a random number that identifies one
+    /// Returns the run id of the process that is connected to this node: a random number that identifies one
     /// start of the replica.
-    pub(crate) fn session(&self) -> Option<u64> {
-        self.connection(Direction::Inbound).as_ref().map(|connection| connection.session)
+    pub(crate) fn run_id(&self) -> Option<u64> {
+        self.connection(Direction::Inbound).as_ref().map(|connection| connection.run_id)
     }
 
     /// Returns whether the peer has a connection to this node.
@@ -247,9 +247,9 @@ impl Peer {
     }
 
     pub(crate) fn set_vitals(&self, vitals: Vitals) {
-        let session = self.session();
+        let run_id = self.run_id();
         let vitals = Arc::new(vitals);
-        *lock(&self.received) = Some(ReceivedVitals { session, vitals, at: Instant::now() });
+        *lock(&self.received) = Some(ReceivedVitals { run_id, vitals, at: Instant::now() });
     }
 
     /// Returns the last status message of the peer, if it is recent.
@@ -260,15 +260,15 @@ impl Peer {
         }
     }
 
-    /// Returns whether the process `session` of this peer has recently reported that node `id` has no
+    /// Returns whether the process `run_id` of this peer has recently reported that node `id` has no
     /// connection to it.
-    pub(super) fn lacks_connection_from(&self, id: NodeId, session: u64) -> bool {
+    pub(super) fn lacks_connection_from(&self, id: NodeId, run_id: u64) -> bool {
         let Some(received) = self.received_vitals() else { return false };
         // An old message, or one from another process, says nothing about the connections of this process.
-        if received.session != Some(session) || received.at.elapsed() >= ALIVE {
+        if received.run_id != Some(run_id) || received.at.elapsed() >= ALIVE {
             return false;
         }
-        received.vitals.sessions.iter().all(|(connected, _)| *connected != id)
+        received.vitals.run_ids.iter().all(|(connected, _)| *connected != id)
     }
 
     /// Returns the last status message of the peer.

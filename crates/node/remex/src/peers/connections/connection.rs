@@ -44,7 +44,7 @@ impl<'a> OpenConnection<'a> {
             peer,
             stream,
             certificate,
-            close_signal: peer.connect(Direction::Outbound, remote.session),
+            close_signal: peer.connect(Direction::Outbound, remote.run_id),
         }
     }
 }
@@ -313,7 +313,7 @@ async fn connect_to_peer<'a>(
         // The peer has lost log entries, but was already connected. Closing its connection makes it
         // reconnect, and then it gets the reason for the refusal.
         if matches!(refusal.code, RefusalCode::RolledBack(_)) {
-            peer.close_sessions(|session| session == remote.session);
+            peer.close_runs(|run_id| run_id == remote.run_id);
         }
         ConnectError::Distrusted(refusal)
     })?;

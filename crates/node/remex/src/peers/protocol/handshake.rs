@@ -4,7 +4,7 @@
 //! Encoding of the handshake and its reply (numbers are little-endian; see [`Format`]):
 //!
 //! ```text
-//! handshake u32 magic, u32 format, u8 purpose, u64 cluster or 0, member, u64 session,
+//! handshake u32 magic, u32 format, u8 purpose, u64 cluster or 0, member, u64 run id,
 //!           u64 term, u64 last index, bytes program version
 //!           only in format 4: u32 oldest and u32 newest supported version,
 //!           u32 extensions, each: u32 kind, bytes
@@ -83,7 +83,7 @@ pub(crate) struct Handshake {
     pub(crate) cluster: Option<ClusterId>,
     pub(crate) node: Member,
     /// Random number that identifies one start of the node's replica. 0 means that the replica does not run.
-    pub(crate) session: u64,
+    pub(crate) run_id: u64,
     /// The end of the node's log, and the newest term that the node knows. The node has not voted in a later
     /// term or acknowledged a later entry.
     pub(crate) position: Mark,
@@ -115,7 +115,7 @@ impl Handshake {
             purpose: Purpose::Ask,
             cluster,
             node,
-            session: 0,
+            run_id: 0,
             position: Mark::default(),
             version: VERSION.to_owned(),
             program_commit: program_commit().map(str::to_owned),
@@ -159,7 +159,7 @@ impl Handshake {
         encoder.u8(self.purpose as u8);
         encoder.u64(self.cluster.map_or(0, ClusterId::get));
         self.node.encode(&mut encoder);
-        encoder.u64(self.session);
+        encoder.u64(self.run_id);
         encode_mark(self.position, &mut encoder);
         encoder.bytes(self.version.as_bytes());
         if format == Format::Extensible {
@@ -202,7 +202,7 @@ impl Handshake {
             purpose,
             cluster: (cluster != 0).then_some(ClusterId(cluster)),
             node: Member::decode(&mut decoder)?,
-            session: decoder.u64("session")?,
+            run_id: decoder.u64("run id")?,
             position: decode_mark(&mut decoder)?,
             version: decoder.text("version")?,
             program_commit: None,
@@ -391,7 +391,7 @@ mod tests {
             purpose: Purpose::Replicate,
             cluster: Some(ClusterId(2)),
             node,
-            session: 5,
+            run_id: 5,
             position: Mark { term: Term(7), index: Index(9) },
             version: "0.1.0".to_owned(),
             program_commit: None,

@@ -80,7 +80,7 @@ mod tests {
             purpose,
             cluster: None,
             node,
-            session: 5,
+            run_id: 5,
             position: remex_consensus::Mark::default(),
             version: "0.1.0".to_owned(),
             program_commit: None,

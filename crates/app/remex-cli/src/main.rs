@@ -14,7 +14,7 @@
 //! | [`commands`] | one file or folder for each command |
 //! | [`server`] | the process of a node |
 //! | [`s3`] | backups in S3, for nodes and for commands |
-//! | [`session`] | the HTTP client of a command |
+//! | [`requester`] | the HTTP client of a command |
 //! | [`options`], [`runtime`], [`stop`] | the options of all commands, threads, and signals |
 //! | [`terminal`] | output, messages and exit codes |
 //! | [`private_file`] | files that other users cannot read |
@@ -24,10 +24,10 @@ mod cli;
 mod commands;
 mod options;
 mod private_file;
+mod requester;
 mod runtime;
 mod s3;
 mod server;
-mod session;
 mod stop;
 mod terminal;
 mod version;

@@ -12,8 +12,8 @@ use super::cluster::status::{self, Cause};
 use crate::commands::dry_run::{self, DryRun};
 use crate::commands::transfer::counted;
 use crate::options::Globals;
+use crate::requester::{Requester, request_timeout};
 use crate::runtime;
-use crate::session::{Session, request_timeout};
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 use crate::version::DEBUG_BUILD_REMEDY;
@@ -69,7 +69,7 @@ impl Bench {
             .complete()
             .map_err(|(problem, hint)| Failure::new(Exit::Usage, problem).hint(hint))?;
         if self.dry_run.is_on {
-            return preview(&Session::open(globals)?, &plan).await;
+            return preview(&Requester::open(globals)?, &plan).await;
         }
         runtime::raise_open_files_limit();
         let show_progress = !globals.quiet && std::io::stderr().is_terminal();
@@ -119,12 +119,12 @@ fn debug_warning(is_debug_build: bool, has_debug_node: bool) -> Option<String> {
     Some(format!("warning: the rates are too low, because {cause}; {DEBUG_BUILD_REMEDY}"))
 }
 
-async fn preview(session: &Session<'_>, plan: &Plan) -> Result<(), Failure> {
+async fn preview(requester: &Requester<'_>, plan: &Plan) -> Result<(), Failure> {
     let (verb, word) = match plan.operation {
         Operation::Get | Operation::List if !plan.fill => ("read", "read"),
         _ => ("write", "create or replace"),
     };
-    let ask = async |call| session.send(&call).await?.json::<Value>();
+    let ask = async |call| requester.send(&call).await?.json::<Value>();
     if ask(Call::read("/v1/auth/status")).await?["enabled"] == true {
         let caller = ask(Call::read("/v1/auth/whoami")).await?;
         let access = json!({ "user": caller["user"], "verb": verb, "prefix": plan.prefix });
@@ -138,7 +138,7 @@ async fn preview(session: &Session<'_>, plan: &Plan) -> Result<(), Failure> {
         }
     }
     let keys = counted(plan.keys, "key");
-    dry_run::print(session.globals, &[format!("{word} up to {keys} under '{}'", plan.prefix)])
+    dry_run::print(requester.globals, &[format!("{word} up to {keys} under '{}'", plan.prefix)])
 }
 
 /// Returns the hint for a server that may be etcd. With a wrong port or without TLS, gRPC only reports a broken connection.
@@ -171,8 +171,10 @@ fn no_success(cause: Option<&str>, hint: &str) -> Failure {
 /// Like [`no_success`], but the state of the cluster explains the reason better than a timeout does.
 async fn no_result(globals: &Globals, last_error: Option<&str>) -> Failure {
     let hint = format!("check the cluster: {}", globals.suggest("status"));
-    let cluster = match Session::open(globals) {
-        Ok(session) => session.client.send_within(&Call::read("/v1/cluster"), STATE_TIMEOUT).await,
+    let cluster = match Requester::open(globals) {
+        Ok(requester) => {
+            requester.client.send_within(&Call::read("/v1/cluster"), STATE_TIMEOUT).await
+        }
         Err(failure) => return failure,
     };
     match cluster.and_then(|it| Ok(status::check(&it.json()?, &Cause::read(&it), globals))) {

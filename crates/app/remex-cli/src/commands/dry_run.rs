@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 use crate::terminal::target;
@@ -41,12 +41,12 @@ impl Answer {
 
 /// Asks the node what a call would do. `explain` converts an error as the real command does.
 pub(super) async fn ask(
-    session: &Session<'_>,
+    requester: &Requester<'_>,
     call: Call,
     explain: impl FnOnce(Error) -> Failure,
 ) -> Result<Answer, Failure> {
-    check_query_arrives(session).await?;
-    match session.send(&call.dry_run()).await {
+    check_query_arrives(requester).await?;
+    match requester.send(&call.dry_run()).await {
         Ok(response) => Ok(response.json()?),
         Err(error) if error.code == "unknown_parameter" => {
             let node = &error.problem.endpoint;
@@ -62,8 +62,8 @@ pub(super) async fn ask(
 
 /// Checks that the endpoint refuses an unknown parameter. A proxy that drops the query, or the port of a dialect, would
 /// take a dry run for a write.
-async fn check_query_arrives(session: &Session<'_>) -> Result<(), Failure> {
-    match session.send(&Call::read("/v1/node").query("query_check", "")).await {
+async fn check_query_arrives(requester: &Requester<'_>) -> Result<(), Failure> {
+    match requester.send(&Call::read("/v1/node").query("query_check", "")).await {
         Err(error) if error.code == "unknown_parameter" => Ok(()),
         Err(error) => Err(error.into()),
         Ok(response) => {

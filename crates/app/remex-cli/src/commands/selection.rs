@@ -7,7 +7,7 @@ use remex_ops::side_effects::ends_within_name;
 
 use super::warnings;
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::Failure;
 use crate::terminal::shell;
 
@@ -61,9 +61,9 @@ fn command_for_prefix(key: &str, command: &str, globals: &Globals) -> Option<Str
 pub(super) async fn command_for_folder(
     key: &str,
     command: &str,
-    session: &Session<'_>,
+    requester: &Requester<'_>,
 ) -> Option<String> {
-    let globals = session.globals;
+    let globals = requester.globals;
     if let Some(command) = command_for_prefix(key, command, globals) {
         return Some(command);
     }
@@ -76,7 +76,7 @@ pub(super) async fn command_for_folder(
         ..List::default()
     };
     // The user may lack the permission for the folder. The command is only advice, so an error just omits it.
-    let response = session.send(&list.call(&folder)).await.ok()?;
+    let response = requester.send(&list.call(&folder)).await.ok()?;
     let page: Page = response.json().ok()?;
     if page.items.is_empty() {
         return None;

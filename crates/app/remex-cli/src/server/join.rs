@@ -9,7 +9,7 @@ use remex_input::hint::Hint::JoinList;
 use remex_input::hint::NodeOption::{PeerAdvertise, PeerListen};
 use tokio::time::sleep;
 
-use crate::session::peer_address;
+use crate::requester::peer_address;
 
 /// Log filters of users contain this name, so it does not follow the module.
 const LOG_TARGET: &str = "remex::commands::join";

@@ -9,7 +9,7 @@ use remex_http::NonHttpProtocol;
 use remex_model::{Error, ErrorCode, ResultFuture};
 use tokio::net::TcpStream;
 
-use crate::session::peer_address;
+use crate::requester::peer_address;
 use crate::terminal::exit::Exit;
 
 /// Passes connections of other nodes on the client port to this node.

@@ -6,7 +6,7 @@ use remex_client::{Call, Client};
 use serde_json::json;
 
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 use crate::terminal::shell;
@@ -36,11 +36,11 @@ pub(crate) struct Console {
 impl Console {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
-        let session = Session::open_long(globals)?;
-        check_nodes(&session).await?;
+        let requester = Requester::open_long(globals)?;
+        check_nodes(&requester).await?;
         let port = self.port.unwrap_or(0);
-        let options = command_options(&session.client, globals)?;
-        let console = LocalConsole::bind(port, session.client.clone(), &options).await;
+        let options = command_options(&requester.client, globals)?;
+        let console = LocalConsole::bind(port, requester.client.clone(), &options).await;
         let console = console.map_err(|error| {
             Failure::new(Exit::Failure, format!("cannot listen on 127.0.0.1:{port}: {error}"))
                 .hint("omit --port, to take any free port")
@@ -52,14 +52,14 @@ impl Console {
         globals.note("Paste this link into your browser, and keep it secret. Ctrl-C ends it.");
         tokio::select! {
             never = console.serve() => match never {},
-            () = session.timed_out() => Ok(()),
+            () = requester.timed_out() => Ok(()),
         }
     }
 }
 
 /// Fails now for what the browser would show only as a broken page: a wrong address, a refused certificate, or an old node.
-async fn check_nodes(session: &Session<'_>) -> Result<(), Failure> {
-    match session.send(&Call::read("/console/")).await {
+async fn check_nodes(requester: &Requester<'_>) -> Result<(), Failure> {
+    match requester.send(&Call::read("/console/")).await {
         Ok(_) => Ok(()),
         Err(error) if error.status == Some(404) => {
             let message = format!("{} has no console", error.problem.endpoint);

@@ -8,7 +8,7 @@ use remex_client::{Call, CheckResult, Client, Code, Diagnosis, Endpoint, Error, 
 
 use super::status::mirror::MirrorStatus;
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 use crate::terminal::width;
@@ -57,8 +57,8 @@ impl Doctor {
 
 /// Asks the first endpoint that runs, belongs to a cluster, and can make a diagnosis.
 async fn diagnose(globals: &Globals) -> Result<Diagnosis, Failure> {
-    let (session, endpoints) = (Session::open(globals)?, globals.endpoints()?);
-    let timeout = session.time_left(CONTACT_TIMEOUT).min(CONTACT_TIMEOUT);
+    let (requester, endpoints) = (Requester::open(globals)?, globals.endpoints()?);
+    let timeout = requester.time_left(CONTACT_TIMEOUT).min(CONTACT_TIMEOUT);
     let contact = async |it: &Endpoint| Client::for_node(it.clone(), timeout).node().await;
     let nodes = join_all(endpoints.iter().map(contact)).await;
     let mut nodes: Vec<_> = endpoints.into_iter().zip(nodes).collect();
@@ -68,14 +68,14 @@ async fn diagnose(globals: &Globals) -> Result<Diagnosis, Failure> {
         let response = match node {
             Ok(_) => {
                 let call = Call::read("/v1/doctor");
-                session.elsewhere(endpoint.clone())?.send_within(&call, TIMEOUT).await
+                requester.elsewhere(endpoint.clone())?.send_within(&call, TIMEOUT).await
             }
             Err(error) => Err(error),
         };
         match response {
             Ok(response) => {
                 let mut diagnosis = response.json()?;
-                add_mirror_lag(&mut diagnosis, &session.elsewhere(endpoint)?).await;
+                add_mirror_lag(&mut diagnosis, &requester.elsewhere(endpoint)?).await;
                 return Ok(diagnosis);
             }
             Err(error) if is_silence(&error) => silent.push(no_response(&endpoint, &error)),
@@ -92,9 +92,9 @@ async fn diagnose(globals: &Globals) -> Result<Diagnosis, Failure> {
 }
 
 /// Only a finding has the lag of a mirror, so a check without one gets it from the status.
-async fn add_mirror_lag(diagnosis: &mut Diagnosis, session: &Session<'_>) {
+async fn add_mirror_lag(diagnosis: &mut Diagnosis, requester: &Requester<'_>) {
     let Some(check) = diagnosis.checks.iter_mut().find(|it| it.name == "mirror") else { return };
-    let response = session.send_within(&Call::read("/v1/cluster"), CONTACT_TIMEOUT).await;
+    let response = requester.send_within(&Call::read("/v1/cluster"), CONTACT_TIMEOUT).await;
     if let Some(mirror) = response.ok().as_ref().and_then(MirrorStatus::read) {
         check.expects = format!("{}: {}", check.expects, mirror.describe_lag());
     }

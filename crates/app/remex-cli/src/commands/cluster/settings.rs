@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::commands::dry_run::{self, DryRun};
 use crate::commands::selection;
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 
@@ -35,9 +35,9 @@ pub(crate) struct Settings {
 impl Settings {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Table, Format::Json])?;
-        let session = Session::open(globals)?;
+        let requester = Requester::open(globals)?;
         let Some(name) = self.name else {
-            let response = session.send(&Call::settings()).await?;
+            let response = requester.send(&Call::settings()).await?;
             return match format {
                 Format::Json => output::document(&response.body),
                 _ => output::write(table(&response.json()?).as_bytes()),
@@ -62,11 +62,11 @@ impl Settings {
         let note =
             || selection::note_prefix_of_rule(self.prefix.as_deref().filter(|_| is_shown), globals);
         if is_dry_run {
-            let answer = dry_run::ask(&session, call, explain).await?;
+            let answer = dry_run::ask(&requester, call, explain).await?;
             note();
             return answer.print(globals, &[]);
         }
-        let response = session.send(&call).await.map_err(explain)?;
+        let response = requester.send(&call).await.map_err(explain)?;
         note();
         match format {
             _ if !is_shown => Ok(()),

@@ -2,7 +2,7 @@
 
 use remex_client::{Browse, BrowsePage, List, Moment, Response};
 
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::Failure;
 
 /// Maximum number of keys and folders that one request reads.
@@ -35,13 +35,13 @@ impl<'a> Browsing<'a> {
 
     pub(super) async fn next(
         &mut self,
-        session: &Session<'_>,
+        requester: &Requester<'_>,
     ) -> Result<Option<(BrowsePage, Response)>, Failure> {
         let left = self.limit.saturating_sub(self.count);
         let Some(mut list) = self.list.take_if(|_| left > 0) else { return Ok(None) };
         list.limit = usize::try_from(left.min(PAGE_KEYS_MAX)).ok();
-        list.consistency = session.globals.consistency;
-        let response = session.send(&self.browse.call(self.prefix, &list).as_of(self.at)).await?;
+        list.consistency = requester.globals.consistency;
+        let response = requester.send(&self.browse.call(self.prefix, &list).as_of(self.at)).await?;
         let page: BrowsePage = response.json()?;
         self.count += (page.items.len() + page.folders.len()) as u64;
         self.list = page.next.clone().map(|next| List { cursor: Some(next), ..list });

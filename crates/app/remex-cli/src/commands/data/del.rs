@@ -11,7 +11,7 @@ use crate::commands::selection::{self, Selection};
 use crate::commands::transfer::counted;
 use crate::commands::warnings::{self, Warnings};
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
 
@@ -58,14 +58,14 @@ impl Del {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
         let selection = Selection::new(self.key, self.prefix)?;
-        let session = Session::open(globals)?;
+        let requester = Requester::open(globals)?;
         let delete = Delete { if_revision: self.if_rev, idempotency_key: None };
         if self.dry_run.is_on {
-            return preview(&session, &selection, delete).await;
+            return preview(&requester, &selection, delete).await;
         }
         let response = match &selection {
-            Selection::Prefix(prefix) => delete_prefix(&session, prefix).await?,
-            Selection::Key(key) => session.send(&delete.call(key)?).await?,
+            Selection::Prefix(prefix) => delete_prefix(&requester, prefix).await?,
+            Selection::Key(key) => requester.send(&delete.call(key)?).await?,
         };
         let Deleted { deleted, .. } = response.json()?;
         match format {
@@ -73,39 +73,40 @@ impl Del {
             _ => output::line(&format!("deleted {deleted}"))?,
         }
         if deleted == 0 {
-            note_no_keys(&selection, &session).await;
+            note_no_keys(&selection, &requester).await;
         }
         Ok(())
     }
 }
 
 async fn preview(
-    session: &Session<'_>,
+    requester: &Requester<'_>,
     selection: &Selection,
     delete: Delete,
 ) -> Result<(), Failure> {
     match selection {
         Selection::Prefix(prefix) => {
-            let deleted = count(session, prefix, &mut Warnings::default()).await?;
+            let deleted = count(requester, prefix, &mut Warnings::default()).await?;
             let action = format!("delete {}", describe(deleted, prefix));
-            dry_run::print_with(session.globals, &[action], json!({ "deleted": deleted }))
+            dry_run::print_with(requester.globals, &[action], json!({ "deleted": deleted }))
         }
         Selection::Key(key) => {
-            let answer = dry_run::ask(session, delete.call(key)?, Failure::from).await?;
+            let answer = dry_run::ask(requester, delete.call(key)?, Failure::from).await?;
             if answer.fields["deleted"] == 0 {
-                note_no_keys(selection, session).await;
+                note_no_keys(selection, requester).await;
             }
-            answer.print(session.globals, &["deleted"])
+            answer.print(requester.globals, &["deleted"])
         }
     }
 }
 
 /// Prints a note if the user has probably meant other keys.
-async fn note_no_keys(selection: &Selection, session: &Session<'_>) {
-    let globals = session.globals;
+async fn note_no_keys(selection: &Selection, requester: &Requester<'_>) {
+    let globals = requester.globals;
     match selection {
         Selection::Key(key) => {
-            if let Some(command) = selection::command_for_folder(key, "del --prefix", session).await
+            if let Some(command) =
+                selection::command_for_folder(key, "del --prefix", requester).await
             {
                 globals.note(&format!(
                     "there is no key with this name; to delete all keys under it: {command}"
@@ -118,29 +119,29 @@ async fn note_no_keys(selection: &Selection, session: &Session<'_>) {
     }
 }
 
-async fn delete_prefix(session: &Session<'_>, prefix: &str) -> Result<Response, Failure> {
+async fn delete_prefix(requester: &Requester<'_>, prefix: &str) -> Result<Response, Failure> {
     let delete = DeletePrefix { all: prefix.is_empty(), ..DeletePrefix::default() };
     let mut warnings = Warnings::default();
-    if !session.globals.yes {
-        confirm(&describe(count(session, prefix, &mut warnings).await?, prefix)).await?;
+    if !requester.globals.yes {
+        confirm(&describe(count(requester, prefix, &mut warnings).await?, prefix)).await?;
     }
     // The time that the user needs to confirm must not count for `--timeout`, so this uses a new client.
-    let response = send_large_delete(session.globals, &delete.call(prefix)).await?;
+    let response = send_large_delete(requester.globals, &delete.call(prefix)).await?;
     warnings.print_new(warnings::of(&response)?);
     Ok(response)
 }
 
 /// Counts the keys with a prefix, and checks the permission to delete them.
 async fn count(
-    session: &Session<'_>,
+    requester: &Requester<'_>,
     prefix: &str,
     warnings: &mut Warnings,
 ) -> Result<u64, Failure> {
-    let response = session.send(&dry_run_call(prefix)).await?;
+    let response = requester.send(&dry_run_call(prefix)).await?;
     warnings.print_new(warnings::of(&response)?);
     let Deleted { deleted, .. } = response.json()?;
     if deleted == 0 {
-        selection::note_wildcard(prefix, "del --prefix", session.globals);
+        selection::note_wildcard(prefix, "del --prefix", requester.globals);
     }
     Ok(deleted)
 }
@@ -163,8 +164,8 @@ pub(super) async fn send_large_delete(globals: &Globals, call: &Call) -> Result<
     // Without a quorum, the default number of retries would take a minute, because every attempt waits for a leader.
     let mut globals = globals.clone();
     globals.retries = globals.retries.min(PREFIX_RETRIES_MAX);
-    let session = Session::open(&globals)?;
-    Ok(session.send_within(call, PREFIX_TIMEOUT).await?)
+    let requester = Requester::open(&globals)?;
+    Ok(requester.send_within(call, PREFIX_TIMEOUT).await?)
 }
 
 /// Asks for confirmation on the terminal. Returns an error without a terminal.

@@ -10,7 +10,7 @@ use serde_json::json;
 use super::lock::signals::Signals;
 use super::lock::{REMOVED, holder_name, release, with_problem};
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 
@@ -50,20 +50,20 @@ pub(crate) struct Elect {
 impl Elect {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Value, Format::Ndjson])?;
-        let session = Session::open_long(globals)?;
+        let requester = Requester::open_long(globals)?;
         if self.observe {
-            return observe(&session, &self.name, format).await;
+            return observe(&requester, &self.name, format).await;
         }
         let mut signals = Signals::listen()?;
         let value = self.value.unwrap_or_else(holder_name);
-        let wait = session.time_left(Duration::MAX);
+        let wait = requester.time_left(Duration::MAX);
         let lock = Lock { wait, ttl: self.ttl, value: value.clone() };
-        let guard = signals.take_lock(&session.client, &self.name, &lock).await?;
+        let guard = signals.take_lock(&requester.client, &self.name, &lock).await?;
         let (key, lease) = (guard.key().to_owned(), guard.lease().to_owned());
         print(&LockKey { key, lease, revision: guard.revision(), value }, format)?;
         tokio::select! {
             _signal = signals.next() => {}
-            () = session.timed_out() => {}
+            () = requester.timed_out() => {}
             loss = guard.wait_for_loss(guard.ttl() / 3) => {
                 if loss == Loss::Removed {
                     let message = format!("this process no longer leads, because {REMOVED}");
@@ -75,23 +75,23 @@ impl Elect {
                     .hint(format!("check the cluster: {}", globals.suggest("status"))));
             }
         }
-        release(guard, &session).await;
+        release(guard, &requester).await;
         Ok(())
     }
 }
 
 /// Prints the current leader and all later ones, until `--timeout`.
-async fn observe(session: &Session<'_>, name: &str, format: Format) -> Result<(), Failure> {
+async fn observe(requester: &Requester<'_>, name: &str, format: Format) -> Result<(), Failure> {
     // The first request fails if the cluster is not available. Later, the client waits for the cluster.
-    let mut leader = session.begin(|| session.client.lock_state(name)).await?.holder;
+    let mut leader = requester.begin(|| requester.client.lock_state(name)).await?.holder;
     loop {
         if let Some(leader) = &leader {
             print(leader, format)?;
         }
         let after = leader.map_or(0, |leader| leader.revision);
         leader = tokio::select! {
-            next = session.client.next_holder(name, after) => Some(next?),
-            () = session.timed_out() => return Ok(()),
+            next = requester.client.next_holder(name, after) => Some(next?),
+            () = requester.timed_out() => return Ok(()),
         };
     }
 }

@@ -13,7 +13,7 @@ use remex_ops::side_effects::{SideEffects, ends_within_name};
 use crate::commands::transfer::{Progress, blocking, confirm_prune, counted, local_failure};
 use crate::commands::{selection, warnings};
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 
@@ -85,16 +85,16 @@ impl Export {
         globals: &Globals,
         mut write: impl FnMut(&[u8]) -> Result<(), Failure>,
     ) -> Result<ExportStream, Failure> {
-        let (session, mut options) = (Session::open(globals)?, ExportOptions::default());
+        let (requester, mut options) = (Requester::open(globals)?, ExportOptions::default());
         (options.at, options.consistency) = (self.at, globals.consistency);
-        session.print_verbose(&options.call(prefix));
-        let mut export = session.client.export(prefix, &options).await?;
+        requester.print_verbose(&options.call(prefix));
+        let mut export = requester.client.export(prefix, &options).await?;
         progress.inspect(|progress| progress.begin("Reading", None));
         let mut effects = SideEffects::default();
         loop {
             let lines = tokio::select! {
                 biased;
-                () = session.timed_out() => {
+                () = requester.timed_out() => {
                     return Err(Failure::new(Exit::Unavailable, "the export is incomplete, because --timeout has passed")
                         .hint("raise or omit --timeout"));
                 }

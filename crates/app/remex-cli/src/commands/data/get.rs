@@ -8,7 +8,7 @@ use remex_client::{
 use super::ls::{Lines, Listing};
 use crate::commands::selection::{self, Selection};
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
 use crate::terminal::shell;
@@ -84,7 +84,7 @@ impl Get {
     async fn print_key(self, key: &str, globals: &Globals) -> Result<(), Failure> {
         let first = if self.meta { Format::Table } else { Format::Value };
         let format = output::choose(globals.output, &[first, Format::Json])?;
-        let session = Session::open(globals)?;
+        let requester = Requester::open(globals)?;
         let get = GetOptions {
             consistency: globals.consistency,
             min_revision: None,
@@ -95,9 +95,9 @@ impl Get {
         if let Some(path) = &self.path {
             call = call.query("path", path);
         }
-        let response = match session.send(&call).await {
+        let response = match requester.send(&call).await {
             Err(error) if error.code == "key_not_found" => {
-                let hint = self.hint_for_missing(key, &session).await;
+                let hint = self.hint_for_missing(key, &requester).await;
                 return Err(hint.into_iter().fold(Failure::from(error), Failure::hint));
             }
             response => response?,
@@ -115,9 +115,9 @@ impl Get {
         Ok(())
     }
 
-    async fn hint_for_missing(&self, key: &str, session: &Session<'_>) -> Option<String> {
-        let globals = session.globals;
-        if let Some(command) = selection::command_for_folder(key, "ls", session).await {
+    async fn hint_for_missing(&self, key: &str, requester: &Requester<'_>) -> Option<String> {
+        let globals = requester.globals;
+        if let Some(command) = selection::command_for_folder(key, "ls", requester).await {
             return Some(format!("list the keys under it: {command}"));
         }
         let command = globals.suggest(&format!("history {}", shell::quoted(key)));
@@ -127,7 +127,7 @@ impl Get {
         let mut history = History::key(key);
         (history.limit, history.keys_only, history.consistency) =
             (Some(1), true, Consistency::Stale);
-        let page: HistoryPage = session.send(&history.call()).await.ok()?.json().ok()?;
+        let page: HistoryPage = requester.send(&history.call()).await.ok()?.json().ok()?;
         let last = page.items.first()?;
         let event = match last.kind {
             ChangeKind::Delete => "it was deleted",

@@ -8,7 +8,7 @@ use remex_model::units;
 
 use crate::commands::dry_run::{self, DryRun};
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
 
@@ -123,8 +123,8 @@ impl Lease {
                 Ok(())
             }
             Command::Revoke { id, dry_run } if dry_run.is_on => {
-                let (session, call) = (Session::open(globals)?, LeaseObject::revoke_call(&id));
-                dry_run::ask(&session, call, Failure::from).await?.print(globals, &["deleted"])
+                let (requester, call) = (Requester::open(globals)?, LeaseObject::revoke_call(&id));
+                dry_run::ask(&requester, call, Failure::from).await?.print(globals, &["deleted"])
             }
             Command::Revoke { id, dry_run: _ } => {
                 let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
@@ -143,7 +143,7 @@ impl Lease {
 /// Sends a request. Prints the response and returns `None` if the output format is JSON.
 async fn send(globals: &Globals, call: &Call) -> Result<Option<Response>, Failure> {
     let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
-    let response = Session::open(globals)?.send(call).await?;
+    let response = Requester::open(globals)?.send(call).await?;
     if format == Format::Json {
         output::document(&response.body)?;
         return Ok(None);
@@ -155,14 +155,14 @@ impl Ls {
     async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let offered = [Format::Table, Format::Json, Format::Value];
         let format = output::choose(globals.output, &offered)?;
-        let session = Session::open(globals)?;
+        let requester = Requester::open(globals)?;
         let (mut rows, mut cursor) = (Vec::new(), None);
         loop {
             let call = match &self.id {
                 Some(id) => LeaseObject::read_call(id, cursor.as_deref()),
                 None => LeaseObject::list_call(cursor.as_deref()),
             };
-            let response = session.send(&call).await?;
+            let response = requester.send(&call).await?;
             if format == Format::Json {
                 output::document(&response.body)?;
             }

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::commands::selection::{self, Selection};
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
 
@@ -87,7 +87,7 @@ pub(super) struct Listing {
 
 impl Listing {
     pub(super) async fn print(self, format: Format, globals: &Globals) -> Result<(), Failure> {
-        let session = Session::open(globals)?;
+        let requester = Requester::open(globals)?;
         let mut rows = Vec::new();
         let mut is_empty = true;
         let mut cursor = None;
@@ -101,7 +101,7 @@ impl Listing {
                 revision: self.revision,
                 consistency: globals.consistency,
             };
-            let response = session.send(&list.call(&self.prefix).as_of(self.at)).await?;
+            let response = requester.send(&list.call(&self.prefix).as_of(self.at)).await?;
             let page: ExactPage = response.json()?;
             match format {
                 Format::Json => output::document(&response.body)?,

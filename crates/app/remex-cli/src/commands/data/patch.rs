@@ -12,7 +12,7 @@ use serde::de::IgnoredAny;
 
 use crate::commands::dry_run::{self, DryRun};
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::diff::Printer;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
@@ -64,9 +64,10 @@ impl Patch {
             patch = patch.if_revision(revision);
         }
         if self.dry_run.is_on {
-            let (session, key) = (Session::open(globals)?, &self.key);
-            dry_run::ask(&session, patch.call(key)?, |error| explain(error, key, globals)).await?;
-            return self.show_difference(text, format, &session).await;
+            let (requester, key) = (Requester::open(globals)?, &self.key);
+            dry_run::ask(&requester, patch.call(key)?, |error| explain(error, key, globals))
+                .await?;
+            return self.show_difference(text, format, &requester).await;
         }
         let result = send(&self.key, &patch, format, globals).await?;
         if format == Format::Value {
@@ -80,10 +81,10 @@ impl Patch {
         &self,
         text: String,
         format: Format,
-        session: &Session<'_>,
+        requester: &Requester<'_>,
     ) -> Result<(), Failure> {
-        let (globals, key) = (session.globals, &self.key);
-        let old = session.send(&Get::default().call(key)?).await?.body;
+        let (globals, key) = (requester.globals, &self.key);
+        let old = requester.send(&Get::default().call(key)?).await?.body;
         let patch = match text.trim_start().starts_with('[') {
             true => json::Patch::Operations(text.into()),
             false => json::Patch::Merge(text.into()),
@@ -114,7 +115,7 @@ pub(super) async fn send(
     format: Format,
     globals: &Globals,
 ) -> Result<PatchResult, Failure> {
-    let sent = Session::open(globals)?.send(&patch.call(key)?).await;
+    let sent = Requester::open(globals)?.send(&patch.call(key)?).await;
     let response = sent.map_err(|error| explain(error, key, globals))?;
     if format == Format::Json {
         output::document(&response.body)?;

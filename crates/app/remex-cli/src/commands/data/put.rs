@@ -14,7 +14,7 @@ use serde::de::IgnoredAny;
 
 use crate::commands::dry_run::{self, DryRun};
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 use crate::terminal::shell;
@@ -83,12 +83,12 @@ impl Put {
         };
         let value = read_value(&self.value, self.allow_empty).await?;
         let note = encoding_note(&value, &self.key, &self.value, globals).filter(|_| !self.raw);
-        let session = Session::open(globals)?;
+        let requester = Requester::open(globals)?;
         let call = put.call(&self.key, value)?;
         if self.dry_run.is_on {
-            return dry_run::ask(&session, call, explain).await?.print(globals, &[]);
+            return dry_run::ask(&requester, call, explain).await?.print(globals, &[]);
         }
-        let response = session.send(&call).await.map_err(explain)?;
+        let response = requester.send(&call).await.map_err(explain)?;
         if let Some(note) = note {
             globals.note(&note);
         }

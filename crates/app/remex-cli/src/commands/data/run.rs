@@ -13,7 +13,7 @@ use remex_ops::side_effects::SideEffects;
 
 use crate::commands::warnings;
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output;
 
@@ -66,10 +66,10 @@ type Variables = BTreeMap<String, (String, ExactValue)>;
 
 impl Run {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
-        let session = Session::open(globals)?;
+        let requester = Requester::open(globals)?;
         let (mut variables, mut revision, mut bytes) = (Variables::new(), None, 0);
         for prefix in &self.prefix {
-            let found = self.read(&session, prefix, &mut revision, &mut bytes).await?;
+            let found = self.read(&requester, prefix, &mut revision, &mut bytes).await?;
             if found.is_empty() {
                 globals.note(&format!("no key starts with `{prefix}`"));
             }
@@ -97,7 +97,7 @@ impl Run {
     /// Reads the variables of one prefix, and adds their size to `bytes`. The first read sets `revision`.
     async fn read(
         &self,
-        session: &Session<'_>,
+        requester: &Requester<'_>,
         prefix: &str,
         revision: &mut Option<u64>,
         bytes: &mut usize,
@@ -107,11 +107,11 @@ impl Run {
             limit: Some(PAGE_KEYS),
             without_count: true,
             revision: *revision,
-            consistency: session.globals.consistency,
+            consistency: requester.globals.consistency,
             ..List::default()
         };
         loop {
-            let page: ExactPage = session.send(&list.call(prefix)).await?.json()?;
+            let page: ExactPage = requester.send(&list.call(prefix)).await?.json()?;
             revision.get_or_insert(page.revision);
             for item in page.items {
                 let value = item.exact_value().unwrap_or_else(|| ExactValue::raw(""));

@@ -10,7 +10,7 @@ use serde_json::json;
 use super::browsing::Browsing;
 use crate::commands::selection;
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format, on_a_line};
 
@@ -59,12 +59,12 @@ impl Search {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format =
             output::choose(globals.output, &[Format::Value, Format::Ndjson, Format::Json])?;
-        let (session, prefix) = (Session::open(globals)?, self.prefix.as_deref().unwrap_or(""));
+        let (requester, prefix) = (Requester::open(globals)?, self.prefix.as_deref().unwrap_or(""));
         let mut browse = Browse::search(&self.text);
         (browse.in_values, browse.show_secrets) = (self.values, self.show_secrets);
         let mut pages = Browsing::new(prefix, browse, self.at, true, self.limit);
         let mut quiet_since = Instant::now();
-        while let Some((page, response)) = pages.next(&session).await? {
+        while let Some((page, response)) = pages.next(&requester).await? {
             let lines = page.items.iter().flat_map(|(item, excerpt)| {
                 line(item, excerpt.as_ref().filter(|_| !self.keys), format)
             });

@@ -8,7 +8,7 @@ use remex_model::units;
 
 use crate::commands::dry_run::{self, DryRun};
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
 
@@ -40,12 +40,12 @@ pub(crate) struct Touch {
 impl Touch {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
-        let session = Session::open(globals)?;
+        let requester = Requester::open(globals)?;
         let call = self.ttl.map_or(KeyLease::None, KeyLease::Ttl).call(&self.key)?;
         if self.dry_run.is_on {
-            return dry_run::ask(&session, call, Failure::from).await?.print(globals, &[]);
+            return dry_run::ask(&requester, call, Failure::from).await?.print(globals, &[]);
         }
-        let response = session.send(&call).await?;
+        let response = requester.send(&call).await?;
         if format == Format::Json {
             return output::document(&response.body);
         }

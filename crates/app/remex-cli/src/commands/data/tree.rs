@@ -10,7 +10,7 @@ use super::browsing::Browsing;
 use super::ls::{self, VALUE_CHARS_MAX};
 use crate::commands::selection::{self, Selection};
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format, on_a_line};
 
@@ -58,10 +58,10 @@ impl Tree {
             Selection::new(self.prefix, self.prefix_option)?;
         let mut browse = Browse::folders(if self.depth.is_some() { "/" } else { "" });
         browse.depth = self.depth;
-        let session = Session::open(globals)?;
+        let requester = Requester::open(globals)?;
         let mut pages = Browsing::new(&prefix, browse, self.at, self.keys, self.limit);
         let mut drawing = Drawing::new(&prefix);
-        while let Some((page, response)) = pages.next(&session).await? {
+        while let Some((page, response)) = pages.next(&requester).await? {
             let mut text = String::new();
             for (bytes, key, item) in in_order(&page) {
                 match (format, item) {

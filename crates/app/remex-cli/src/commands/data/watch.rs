@@ -16,7 +16,7 @@ use tokio::time::{Instant, timeout_at};
 use super::known_keys::KnownKeys;
 use crate::commands::selection;
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 
@@ -79,7 +79,7 @@ impl Watch {
                 "--end '{end}' must be greater than --start '{start}'"
             )));
         }
-        let session = Session::open_long(globals)?;
+        let requester = Requester::open_long(globals)?;
         let mut known = KnownKeys::new(&self.types).filter(|_| self.initial);
         let (keys, prefixes) = selection::resolve_for_watch(self.key, self.prefix, globals)?;
         let mut watch = WatchOptions {
@@ -93,12 +93,12 @@ impl Watch {
         };
         let failure = |error| failure(error, self.from.is_some());
         if let Some(from) = self.from {
-            watch.from = Some(first_revision(&session, &watch, from).await.map_err(failure)?);
+            watch.from = Some(first_revision(&requester, &watch, from).await.map_err(failure)?);
         }
-        session.print_verbose(&watch.call());
+        requester.print_verbose(&watch.call());
         let end = globals.timeout.map(|timeout| Instant::now() + timeout);
         let mut stream =
-            session.begin(|| session.client.watch(watch.clone())).await.map_err(failure)?;
+            requester.begin(|| requester.client.watch(watch.clone())).await.map_err(failure)?;
         while let Some(mut event) =
             next(&mut stream, self.initial, end, globals).await.map_err(failure)?
         {
@@ -110,7 +110,7 @@ impl Watch {
                 None => print(&event, format)?,
             }
             // With a backlog of changes, `next` never waits.
-            if session.time_left(Duration::MAX).is_zero() {
+            if requester.time_left(Duration::MAX).is_zero() {
                 break;
             }
         }
@@ -120,7 +120,7 @@ impl Watch {
 
 /// Returns the first revision to print. A listing of watched keys resolves the moment, so it needs no further permission.
 async fn first_revision(
-    session: &Session<'_>,
+    requester: &Requester<'_>,
     watch: &WatchOptions,
     from: Moment,
 ) -> Result<u64, remex_client::Error> {
@@ -132,16 +132,16 @@ async fn first_revision(
     };
     let listing_then = listing.clone().as_of(Some(from));
     let Moment::Revision(revision) = from else {
-        return Ok(session.send(&listing_then).await?.json::<Page>()?.revision.saturating_add(1));
+        return Ok(requester.send(&listing_then).await?.json::<Page>()?.revision.saturating_add(1));
     };
     // A watch may wait for a future revision, unless the number is a Unix time that lacks its `@`.
     let Some(time) = UnixTime::recognize(revision, Timestamp::now().into()) else {
         return Ok(revision);
     };
-    let newest = session.send(&listing).await?.json::<Page>()?.revision;
+    let newest = requester.send(&listing).await?.json::<Page>()?.revision;
     if time.is_no_revision(newest) {
         // The node refuses this listing, and its error shows how to write the time.
-        session.send(&listing_then).await?;
+        requester.send(&listing_then).await?;
     }
     Ok(revision)
 }

@@ -10,7 +10,7 @@ use super::report::{self, JsonPages};
 use super::subject::Subject;
 use crate::commands::selection;
 use crate::options::{self, Globals};
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::diff::Printer;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
@@ -79,10 +79,10 @@ impl Diff {
         }
         diff.show_secrets = show_secrets;
         (diff.from, diff.to, diff.limit) = (from, to, Some(PAGE_KEYS));
-        let (session, mut printer) = (Session::open(globals)?, Printer::new(globals.color));
+        let (requester, mut printer) = (Requester::open(globals)?, Printer::new(globals.color));
         let mut is_empty = true;
         loop {
-            let response = session.send(&diff.call()).await.map_err(|error| match other {
+            let response = requester.send(&diff.call()).await.map_err(|error| match other {
                 Some(_) => explain_pair_error(error, &subject),
                 None => error.into(),
             })?;
@@ -96,7 +96,7 @@ impl Diff {
                         subject.text,
                         other.display()
                     )),
-                    None => explain_empty(&session, &subject, &page, from.is_none()).await?,
+                    None => explain_empty(&requester, &subject, &page, from.is_none()).await?,
                 }
             }
             match &mut json {
@@ -171,13 +171,13 @@ fn newer_side(page: &DiffPage) -> u64 {
 
 /// Prints why nothing differs. Fails if the key is unknown, because it is probably misspelled.
 async fn explain_empty(
-    session: &Session<'_>,
+    requester: &Requester<'_>,
     subject: &Subject,
     page: &DiffPage,
     is_last_change: bool,
 ) -> Result<(), Failure> {
-    let (globals, from, to) = (session.globals, page.from, newer_side(page));
-    subject.check_known("diff", session).await?;
+    let (globals, from, to) = (requester.globals, page.from, newer_side(page));
+    subject.check_known("diff", requester).await?;
     let command = subject.command("history", globals);
     globals.note(&match (is_last_change, from == to) {
         (true, true) if page.end.is_some() => "the history has no change to compare".to_owned(),

@@ -11,7 +11,7 @@ use super::subject::Subject;
 use crate::commands::dry_run::{self, DryRun};
 use crate::commands::transfer::counted;
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
 
@@ -47,7 +47,7 @@ impl Forget {
         let (subject, asks) = (Subject::new(Some(self.key.clone()), None)?, !globals.yes);
         if self.dry_run.is_on || asks {
             let call = Call::forget(self.key.as_bytes(), true);
-            let response = Session::open(globals)?.send(&call).await?;
+            let response = Requester::open(globals)?.send(&call).await?;
             let preview: Forgotten = response.json()?;
             let action = format!("erase {}", self.describe(&preview));
             note_current_value(&subject, &preview, globals);
@@ -58,7 +58,7 @@ impl Forget {
         }
         // The time that the user needs to confirm must not count for `--timeout`, so this uses a new client.
         let call = Call::forget(self.key.as_bytes(), false);
-        let response = Session::open(globals)?.send(&call).await?;
+        let response = Requester::open(globals)?.send(&call).await?;
         let forgotten: Forgotten = response.json()?;
         match format {
             Format::Json => output::document(&response.body)?,

@@ -9,7 +9,7 @@ use super::report::{self, JsonPages};
 use super::subject::Subject;
 use crate::commands::selection;
 use crate::options::{self, Globals};
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::diff::{Printer, summarize};
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
@@ -85,10 +85,10 @@ impl History {
         (history.keys_only, history.diff) = (is_text, true);
         history.show_secrets = self.show_secrets;
         let is_whole = self.from.is_none() && self.to.is_none();
-        let (session, mut count) = (Session::open(globals)?, 0);
+        let (requester, mut count) = (Requester::open(globals)?, 0);
         let last = loop {
             history.limit = Some((limit - count).min(PAGE_CHANGES));
-            let response = session.send(&history.call()).await.map_err(|error| {
+            let response = requester.send(&history.call()).await.map_err(|error| {
                 let is_usage = error.code == Code::BAD_REQUEST;
                 if is_usage { Failure { exit: Exit::Usage, ..error.into() } } else { error.into() }
             })?;
@@ -96,7 +96,7 @@ impl History {
             count += page.items.len();
             let is_last = page.next.is_none() || count >= limit;
             if count == 0 && is_last && is_whole && !subject.is_prefix {
-                return Err(subject.unknown("history", page.end.as_ref(), &session).await);
+                return Err(subject.unknown("history", page.end.as_ref(), &requester).await);
             }
             match &mut view {
                 View::Json(_) if count == 0 && !is_last => {}

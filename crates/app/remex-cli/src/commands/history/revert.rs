@@ -14,7 +14,7 @@ use crate::commands::cluster::backup::opened::OpenedBackup;
 use crate::commands::transfer::counted;
 use crate::commands::{selection, warnings};
 use crate::options::Globals;
-use crate::session::{Session, request_timeout};
+use crate::requester::{Requester, request_timeout};
 use crate::terminal::diff::{Printer, summarize};
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
@@ -166,12 +166,12 @@ impl Run<'_> {
 
     async fn send(
         &self,
-        session: &Session<'_>,
+        requester: &Requester<'_>,
         subject: &Subject,
         request: &Request,
     ) -> Result<Response, Failure> {
         let Some(backup) = &self.backup else {
-            return session.send(&request.call()).await.map_err(|it| self.failure(subject, it));
+            return requester.send(&request.call()).await.map_err(|it| self.failure(subject, it));
         };
         let Some(call) = saved::call(backup, subject.range(), request)? else {
             let message = format!(
@@ -180,7 +180,7 @@ impl Run<'_> {
             );
             return Err(Failure::new(Exit::Failure, message).hint(self.advise_steps()));
         };
-        let response = session.send_within(&call, UPLOAD_TIMEOUT.max(request_timeout())).await;
+        let response = requester.send_within(&call, UPLOAD_TIMEOUT.max(request_timeout())).await;
         response.map_err(|error| self.failure_with_backup(subject, error))
     }
 
@@ -191,10 +191,10 @@ impl Run<'_> {
         to: Moment,
         printer: &mut Printer,
     ) -> Result<Preview<'a>, Failure> {
-        let session = Session::open(self.globals)?;
+        let requester = Requester::open(self.globals)?;
         let mut progress = Instant::now();
         let request = self.request(subject, to).dry_run();
-        let (first, response) = self.preview_step(&session, subject, &request).await?;
+        let (first, response) = self.preview_step(&requester, subject, &request).await?;
         let mut request = request.as_previewed(&first).dry_run();
         let mut count = first.count;
         let mut shown = self.show(&first, printer)?;
@@ -202,7 +202,7 @@ impl Run<'_> {
         let shows_all = self.backup.is_some() && self.options.dry_run;
         request.start = first.next.clone();
         while request.start.is_some() {
-            let (step, _) = self.preview_step(&session, subject, &request).await?;
+            let (step, _) = self.preview_step(&requester, subject, &request).await?;
             if shown < SHOWN_KEYS_ENOUGH || shows_all {
                 shown += self.show(&step, printer)?;
             }
@@ -226,11 +226,11 @@ impl Run<'_> {
 
     async fn preview_step(
         &self,
-        session: &Session<'_>,
+        requester: &Requester<'_>,
         subject: &Subject,
         request: &Request,
     ) -> Result<(Reverted, Response), Failure> {
-        let response = self.send(session, subject, request).await?;
+        let response = self.send(requester, subject, request).await?;
         let step: Reverted = response.json()?;
         if self.format == Format::Json && self.options.dry_run {
             output::document(&response.body)?;
@@ -246,7 +246,7 @@ impl Run<'_> {
             return Ok(());
         }
         let command = format!("revert --to {}", self.to);
-        subject.check_known(&command, &Session::open(self.globals)?).await?;
+        subject.check_known(&command, &Requester::open(self.globals)?).await?;
         if subject.is_prefix {
             selection::note_wildcard(&subject.text, &format!("{command} --prefix"), self.globals);
         }
@@ -263,9 +263,9 @@ impl Run<'_> {
         if first.warnings.is_empty() {
             return self.report(&nothing);
         }
-        let session = Session::open(self.globals)?;
+        let requester = Requester::open(self.globals)?;
         let entry =
-            if subject.is_prefix { None } else { session.client.get(&subject.text).await? };
+            if subject.is_prefix { None } else { requester.client.get(&subject.text).await? };
         let is_lock = |id| side_effects::is_lock(&Key::from(&*subject.text), id);
         let lease = entry.and_then(|entry| entry.lease);
         let Some(lease) = lease.filter(|id| !u64::from_str_radix(id, 16).is_ok_and(is_lock)) else {
@@ -298,12 +298,12 @@ impl Run<'_> {
         written: &mut Written,
     ) -> Result<(), Failure> {
         // The time that the user needs to confirm must not count for `--timeout`, so this uses a new client.
-        let session = Session::open(self.globals)?;
+        let requester = Requester::open(self.globals)?;
         let mut progress = Instant::now();
         for Preview { subject, first, .. } in previews {
             let mut request = self.request(subject, self.to).as_previewed(first);
             loop {
-                let response = self.send(&session, subject, &request).await?;
+                let response = self.send(&requester, subject, &request).await?;
                 let step: Reverted = response.json()?;
                 written.count += step.count;
                 if step.applied {

@@ -10,7 +10,7 @@ use remex_model::{Key, KeyRange};
 use super::report;
 use crate::commands::selection::{self, Selection};
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::on_a_line;
 use crate::terminal::shell;
@@ -135,16 +135,16 @@ impl Subject {
     pub(super) async fn check_known(
         &self,
         name: &str,
-        session: &Session<'_>,
+        requester: &Requester<'_>,
     ) -> Result<(), Failure> {
-        let mut history = self.history(session.globals);
+        let mut history = self.history(requester.globals);
         (history.limit, history.keys_only) = (Some(1), true);
         let mut is_known = self.is_prefix;
         while !is_known {
-            let changes: HistoryPage = session.send(&history.call()).await?.json()?;
+            let changes: HistoryPage = requester.send(&history.call()).await?.json()?;
             is_known = !changes.items.is_empty();
             if !is_known && changes.next.is_none() {
-                return Err(self.unknown(name, changes.end.as_ref(), session).await);
+                return Err(self.unknown(name, changes.end.as_ref(), requester).await);
             }
             history.cursor = changes.next;
         }
@@ -156,16 +156,16 @@ impl Subject {
         &self,
         name: &str,
         end: Option<&HistoryEnd>,
-        session: &Session<'_>,
+        requester: &Requester<'_>,
     ) -> Failure {
         let past = end.map_or("and has no history".to_owned(), |end| {
             format!("and has no stored change; {}", report::describe_end(end))
         });
         let message = format!("the key `{}` does not exist, {past}", self.text);
         let for_prefix = format!("{name} --prefix");
-        let hint = match selection::command_for_folder(&self.text, &for_prefix, session).await {
+        let hint = match selection::command_for_folder(&self.text, &for_prefix, requester).await {
             Some(command) => format!("for the keys under it: {command}"),
-            None => format!("list the keys: {}", session.globals.suggest("ls")),
+            None => format!("list the keys: {}", requester.globals.suggest("ls")),
         };
         Failure::new(Exit::NotFound, message).hint(hint)
     }

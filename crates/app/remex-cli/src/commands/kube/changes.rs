@@ -12,7 +12,7 @@ use super::Scope;
 use super::scope::{Content, qualify};
 use crate::commands::history::report;
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 
@@ -70,7 +70,7 @@ pub(super) fn explain(error: Error) -> Failure {
 
 /// Reads the pages of a command, and prints what they say besides their changes.
 pub(super) struct Pages<'a> {
-    session: Session<'a>,
+    requester: Requester<'a>,
     /// Number of changes so far.
     pub(super) count: usize,
     notes: BTreeSet<String>,
@@ -80,7 +80,7 @@ pub(super) struct Pages<'a> {
 impl<'a> Pages<'a> {
     pub(super) fn open(globals: &'a Globals) -> Result<Self, Failure> {
         Ok(Self {
-            session: Session::open(globals)?,
+            requester: Requester::open(globals)?,
             count: 0,
             notes: BTreeSet::new(),
             progressed_at: Instant::now(),
@@ -94,15 +94,17 @@ impl<'a> Pages<'a> {
         to_call: fn(&KubeChanges) -> Call,
     ) -> Result<Response, Failure> {
         if self.progressed_at.elapsed() >= PROGRESS_PAUSE {
-            self.session.globals.note(&format!("still searching; changes so far: {}", self.count));
+            self.requester
+                .globals
+                .note(&format!("still searching; changes so far: {}", self.count));
             self.progressed_at = Instant::now();
         }
-        let mut result = self.session.send_within(&to_call(changes), PAGE_TIMEOUT).await;
+        let mut result = self.requester.send_within(&to_call(changes), PAGE_TIMEOUT).await;
         let is_refused = result.as_ref().is_err_and(|error| error.code == Code::BAD_REQUEST);
         // A node of release 0.4 cannot fold, and the user has not asked for it.
         if is_refused && changes.fold && changes.cursor.is_none() {
             changes.fold = false;
-            result = self.session.send_within(&to_call(changes), PAGE_TIMEOUT).await;
+            result = self.requester.send_within(&to_call(changes), PAGE_TIMEOUT).await;
         }
         result.map_err(explain)
     }
@@ -114,7 +116,7 @@ impl<'a> Pages<'a> {
 
     /// `empty` is the note for a result without changes.
     pub(super) async fn finish(self, changes: &KubeChanges, empty: &str, end: Option<HistoryEnd>) {
-        let globals = self.session.globals;
+        let globals = self.requester.globals;
         if self.count == 0 {
             globals.note(&match self.find_unused_prefix(&changes.objects).await {
                 Some(prefix) => {
@@ -134,7 +136,7 @@ impl<'a> Pages<'a> {
             objects.etcd_prefix.as_deref().map(remex_kube::Registry::new).unwrap_or_default();
         let list = List { limit: Some(1), keys_only: true, ..List::default() };
         let page: Page =
-            self.session.send(&list.call(registry.prefix())).await.ok()?.json().ok()?;
+            self.requester.send(&list.call(registry.prefix())).await.ok()?.json().ok()?;
         page.items.is_empty().then(|| registry.prefix().to_owned())
     }
 }

@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use crate::options::Globals;
-use crate::session::{Session, request_timeout};
+use crate::requester::{Requester, request_timeout};
 use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
 
@@ -63,11 +63,11 @@ struct Page {
 impl Audit {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Table, Format::Json])?;
-        let session = Session::open(globals)?;
+        let requester = Requester::open(globals)?;
         let mut from = self.from;
         let mut page = match self.follow {
-            true => session.begin(|| self.read(&session, from)).await?,
-            false => self.read(&session, from).await?,
+            true => requester.begin(|| self.read(&requester, from)).await?,
+            false => self.read(&requester, from).await?,
         };
         let end = page.newest();
         if from > end.saturating_add(1) {
@@ -76,43 +76,43 @@ impl Audit {
         loop {
             let newest = page.newest();
             from = from.max(page.print(format)?.unwrap_or(newest).saturating_add(1));
-            if from > end && (!self.follow || session.time_left(Duration::MAX) < 2 * PAUSE) {
+            if from > end && (!self.follow || requester.time_left(Duration::MAX) < 2 * PAUSE) {
                 return Ok(());
             }
             if from > newest {
                 tokio::time::sleep(PAUSE).await;
             }
-            let Some(next) = self.read_next(&session, from).await? else { return Ok(()) };
+            let Some(next) = self.read_next(&requester, from).await? else { return Ok(()) };
             page = next;
         }
     }
 
     /// Reads a page. With `--follow`, retries during an outage, and returns `None` at the end of `--timeout`.
-    async fn read_next(&self, session: &Session<'_>, from: u64) -> Result<Option<Page>, Error> {
+    async fn read_next(&self, requester: &Requester<'_>, from: u64) -> Result<Option<Page>, Error> {
         let mut is_failing = false;
         loop {
-            let error = match self.read(session, from).await {
-                Err(error) if self.follow && session.client.is_interruption(&error) => error,
+            let error = match self.read(requester, from).await {
+                Err(error) if self.follow && requester.client.is_interruption(&error) => error,
                 page => return page.map(Some),
             };
-            if session.time_left(PAUSE).is_zero() {
+            if requester.time_left(PAUSE).is_zero() {
                 return if is_failing { Err(error) } else { Ok(None) };
             }
             if !std::mem::replace(&mut is_failing, true) {
                 let note = format!("cannot read the audit log, still retrying: {error}");
-                session.globals.note(&note);
+                requester.globals.note(&note);
             }
             tokio::time::sleep(PAUSE).await;
         }
     }
 
-    async fn read(&self, session: &Session<'_>, from: u64) -> Result<Page, Error> {
+    async fn read(&self, requester: &Requester<'_>, from: u64) -> Result<Page, Error> {
         let call = Call::read("/v1/audit?page").query("from", &from.to_string());
-        session.print_verbose(&call);
+        requester.print_verbose(&call);
         // With `--follow`, a request on a dead connection must not use up a long `--timeout`.
         let limit = if self.follow { request_timeout() } else { Duration::MAX };
-        let timeout = session.time_left(request_timeout()).min(limit);
-        let response = session.client.send_within(&call, timeout).await?;
+        let timeout = requester.time_left(request_timeout()).min(limit);
+        let response = requester.client.send_within(&call, timeout).await?;
         let records: Result<Vec<Record>, _> =
             serde_json::Deserializer::from_slice(&response.body).into_iter().collect();
         let records = records.map_err(|error| {

@@ -11,7 +11,7 @@ use super::auth::explain;
 use crate::commands::dry_run::{self, DryRun};
 use crate::commands::selection;
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
 
@@ -101,11 +101,11 @@ impl Quota {
             Action::Ls => (Call::read("/v1/quotas"), false),
             Action::Remove { name, dry_run } => (Call::remove_quota(name), dry_run.is_on),
         };
-        let session = Session::open(globals)?;
+        let requester = Requester::open(globals)?;
         if is_dry_run {
-            return dry_run::ask(&session, call, explain).await?.print(globals, &[]);
+            return dry_run::ask(&requester, call, explain).await?.print(globals, &[]);
         }
-        let response = session.send(&call).await.map_err(explain)?;
+        let response = requester.send(&call).await.map_err(explain)?;
         if let Action::Set(set) = &self.action {
             selection::note_prefix_of_rule(set.prefix.as_deref(), globals);
         }

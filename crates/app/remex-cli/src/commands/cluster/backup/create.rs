@@ -8,7 +8,7 @@ use remex_client::{BackupJob, Call, Response};
 use super::report::spinner;
 use super::source::{destination, no_schedule, read_backups};
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 
@@ -39,12 +39,12 @@ impl Create {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
         let to = self.to.as_deref().map(destination).transpose()?;
-        let session = Session::open(globals)?;
-        if read_backups(&session).await?.0.schedule.is_none() && to.is_none() {
+        let requester = Requester::open(globals)?;
+        if read_backups(&requester).await?.0.schedule.is_none() && to.is_none() {
             return Err(no_schedule());
         }
         let call = Call::create_backup(to.as_ref().map(|to| to.as_str()));
-        let response = wait(&session.send(&call).await?.json()?, &session).await?;
+        let response = wait(&requester.send(&call).await?.json()?, &requester).await?;
         let BackupJob { to, member, file, error, .. } = response.json()?;
         // A job that was cancelled before its start has no member.
         let member = member.unwrap_or_else(|| "the cluster".to_owned());
@@ -70,12 +70,12 @@ impl Create {
 }
 
 /// Returns the job once it has ended.
-async fn wait(job: &BackupJob, session: &Session<'_>) -> Result<Response, Failure> {
-    let _spinner = spinner(format!("backing up to {}", job.to), session.globals);
+async fn wait(job: &BackupJob, requester: &Requester<'_>) -> Result<Response, Failure> {
+    let _spinner = spinner(format!("backing up to {}", job.to), requester.globals);
     loop {
-        let response = session.send_within(&Call::backup_job(job.id), POLL_TIMEOUT).await;
+        let response = requester.send_within(&Call::backup_job(job.id), POLL_TIMEOUT).await;
         let response = response.map_err(|error| {
-            let list = session.globals.suggest("backup schedule -o json");
+            let list = requester.globals.suggest("backup schedule -o json");
             Failure::from(error).hint(format!("the job {} may continue; see: {list}", job.id))
         })?;
         if response.json::<BackupJob>()?.ended.is_some() {

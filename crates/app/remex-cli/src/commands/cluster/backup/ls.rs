@@ -10,7 +10,7 @@ use serde::Serialize;
 use super::report::{api_time, local_time};
 use super::source::{Found, Source, contact, no_schedule, read_backups, without_cluster};
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 
@@ -51,7 +51,7 @@ impl Ls {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Table, Format::Json, Format::Value])?;
         let mut listing = match self.source.is_default() {
-            true => ask_members(&Session::open(globals)?).await?,
+            true => ask_members(&Requester::open(globals)?).await?,
             false => self.source.find(globals).await?.into(),
         };
         let cluster = self.source.cluster.unwrap_or_default();
@@ -94,25 +94,25 @@ impl From<Found> for Listing {
 }
 
 /// Lists the destination of the schedule through one member, or a directory through all members.
-async fn ask_members(session: &Session<'_>) -> Result<Listing, Failure> {
-    let backups = read_backups(session).await.map_err(without_cluster)?.0;
+async fn ask_members(requester: &Requester<'_>) -> Result<Listing, Failure> {
+    let backups = read_backups(requester).await.map_err(without_cluster)?.0;
     let to = backups.schedule.ok_or_else(no_schedule)?.to;
     if !to.starts_with('/') {
-        let files = session.client.backup_files().await?.into_iter();
+        let files = requester.client.backup_files().await?.into_iter();
         return Ok(Listing {
             to,
             files: files.map(|file| Row { file, members: Vec::new() }).collect(),
         });
     }
-    let response = session.send(&Call::read("/v1/cluster")).await?;
-    let (own, members) = (session.client.node().await?.id, response.json::<Cluster>()?.members);
+    let response = requester.send(&Call::read("/v1/cluster")).await?;
+    let (own, members) = (requester.client.node().await?.id, response.json::<Cluster>()?.members);
     let ask = async |member: &Member| {
         // The URL of this command can differ from the URL that the member announces.
         if member.id == own {
-            return Ok(session.client.backup_files().await?);
+            return Ok(requester.client.backup_files().await?);
         }
         let down = || Failure::new(Exit::Unavailable, "it does not respond");
-        let node = contact(member, session).await.ok_or_else(down)?;
+        let node = contact(member, requester).await.ok_or_else(down)?;
         Ok::<_, Failure>(node.client.backup_files().await?)
     };
     let mut rows = BTreeMap::new();

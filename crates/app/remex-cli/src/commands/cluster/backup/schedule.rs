@@ -16,7 +16,7 @@ use super::source::{DESTINATION_TIMEOUT, contact, destination, no_schedule, read
 use super::status::problem;
 use crate::commands::dry_run::{self, DryRun, refused};
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 use crate::terminal::shell;
@@ -74,10 +74,10 @@ impl Schedule {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Table, Format::Json])?;
         let to = self.to.as_deref().map(destination).transpose()?;
-        let session = Session::open(globals)?;
-        let (Backups { schedule: old, .. }, response) = read_backups(&session).await?;
+        let requester = Requester::open(globals)?;
+        let (Backups { schedule: old, .. }, response) = read_backups(&requester).await?;
         if self.off {
-            return self.end(old, &session).await;
+            return self.end(old, &requester).await;
         }
         let counts = [self.keep, self.keep_daily, self.keep_weekly];
         if to.is_none() && self.every.is_none() && self.at.is_none() && counts == [None; 3] {
@@ -86,7 +86,7 @@ impl Schedule {
         let old = old.as_ref();
         let to = to.map_or_else(|| destination(&old.ok_or_else(no_schedule)?.to), Ok)?;
         let new = self.merge(to, old).map_err(refused)?;
-        test_members(&to_call(&new, true), &session).await?;
+        test_members(&to_call(&new, true), &requester).await?;
         if self.at.is_some()
             && self.every.is_none()
             && new.at.is_some()
@@ -101,7 +101,7 @@ impl Schedule {
             return dry_run::print(globals, &[describe_action(&new)]);
         }
         print(
-            &session.send_within(&to_call(&new, false), DESTINATION_TIMEOUT).await?,
+            &requester.send_within(&to_call(&new, false), DESTINATION_TIMEOUT).await?,
             format,
             globals,
         )
@@ -126,16 +126,20 @@ impl Schedule {
         backup::Schedule::new(to, every_ms, keep)?.with_calendar(at, days, weeks)
     }
 
-    async fn end(&self, old: Option<BackupSchedule>, session: &Session<'_>) -> Result<(), Failure> {
+    async fn end(
+        &self,
+        old: Option<BackupSchedule>,
+        requester: &Requester<'_>,
+    ) -> Result<(), Failure> {
         let Some(BackupSchedule { to, .. }) = old else {
-            session.globals.note("the cluster has no backup schedule");
+            requester.globals.note("the cluster has no backup schedule");
             return Ok(());
         };
         if self.dry_run.is_on {
-            return dry_run::print(session.globals, &[format!("end the backups to {to}")]);
+            return dry_run::print(requester.globals, &[format!("end the backups to {to}")]);
         }
-        session.send(&Call::remove_backup_schedule()).await?;
-        session.globals.note(&format!("ended the backups; the stored ones stay in {to}"));
+        requester.send(&Call::remove_backup_schedule()).await?;
+        requester.globals.note(&format!("ended the backups; the stored ones stay in {to}"));
         Ok(())
     }
 }
@@ -170,9 +174,9 @@ fn count(text: &str) -> Result<u64, String> {
 }
 
 /// Lets each voter test the destination, because each one can become the leader.
-async fn test_members(test: &Call, session: &Session<'_>) -> Result<(), Failure> {
-    let cluster: Cluster = session.send(&Call::read("/v1/cluster")).await?.json()?;
-    let ask = async |member: &Member| match contact(member, session)
+async fn test_members(test: &Call, requester: &Requester<'_>) -> Result<(), Failure> {
+    let cluster: Cluster = requester.send(&Call::read("/v1/cluster")).await?.json()?;
+    let ask = async |member: &Member| match contact(member, requester)
         .await?
         .send_within(test, DESTINATION_TIMEOUT)
         .await
@@ -188,7 +192,7 @@ async fn test_members(test: &Call, session: &Session<'_>) -> Result<(), Failure>
             None => output::note_line(&format!(
                 "warning: {} has not tested the destination; to see its result later: {}",
                 member.name,
-                session.globals.suggest("doctor")
+                requester.globals.suggest("doctor")
             )),
         }
     }

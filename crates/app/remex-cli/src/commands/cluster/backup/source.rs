@@ -16,8 +16,8 @@ use crate::commands::cluster::snapshot::verify::check_file;
 use crate::commands::dry_run::refused;
 use crate::options::Globals;
 use crate::private_file;
+use crate::requester::Requester;
 use crate::s3;
-use crate::session::Session;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::shell;
 
@@ -27,8 +27,11 @@ pub(super) const DESTINATION_TIMEOUT: Duration = Duration::from_secs(30);
 const CONTACT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Returns a client for a member if it responds, so that requests are not retried while it is down.
-pub(super) async fn contact<'a>(member: &Member, session: &Session<'a>) -> Option<Session<'a>> {
-    let node = session.elsewhere(member.client_url.parse().ok()?).ok()?;
+pub(super) async fn contact<'a>(
+    member: &Member,
+    requester: &Requester<'a>,
+) -> Option<Requester<'a>> {
+    let node = requester.elsewhere(member.client_url.parse().ok()?).ok()?;
     let call = Call::read("/v1/node");
     tokio::time::timeout(CONTACT_TIMEOUT, node.client.once(&call)).await.ok()?.ok()?;
     Some(node)
@@ -51,8 +54,10 @@ pub(super) fn destination(text: &str) -> Result<Destination, Failure> {
 }
 
 /// Reads the schedule and the jobs.
-pub(super) async fn read_backups(session: &Session<'_>) -> Result<(Backups, Response), Failure> {
-    match session.send(&Call::backups()).await {
+pub(super) async fn read_backups(
+    requester: &Requester<'_>,
+) -> Result<(Backups, Response), Failure> {
+    match requester.send(&Call::backups()).await {
         Ok(response) => Ok((response.json()?, response)),
         Err(error) if error.code == "not_found" => {
             let message = format!("{} runs a release without backups", error.problem.endpoint);
@@ -180,7 +185,7 @@ fn split_name(place: Destination) -> Result<(Destination, Option<String>), Failu
 
 /// Returns the destination of the schedule, and the id of the cluster.
 async fn scheduled(globals: &Globals) -> Result<(Destination, String), Failure> {
-    let backups = read_backups(&Session::open(globals)?).await.map_err(without_cluster)?.0;
+    let backups = read_backups(&Requester::open(globals)?).await.map_err(without_cluster)?.0;
     Ok((destination(&backups.schedule.ok_or_else(no_schedule)?.to)?, backups.cluster_id))
 }
 

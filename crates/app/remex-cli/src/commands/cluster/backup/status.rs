@@ -7,7 +7,7 @@ use remex_model::Unit;
 use serde::Deserialize;
 
 use super::report::local_time;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::output;
 
 /// Time limit of the request for the cause of a failure.
@@ -30,7 +30,7 @@ struct Summary {
 /// Returns the description of the schedule in a response of `/v1/cluster`, and its problem.
 pub(in crate::commands::cluster) async fn describe(
     response: &Response,
-    session: &Session<'_>,
+    requester: &Requester<'_>,
 ) -> (Option<String>, Option<String>) {
     let Ok(WithSummary { backup }) = response.json() else { return (None, None) };
     let last = match backup.last_success.zip(backup.member) {
@@ -44,11 +44,11 @@ pub(in crate::commands::cluster) async fn describe(
     let mut problem = problem(&backup.state).map(str::to_owned);
     if let Some(problem) = &mut problem {
         // Only root may read the cause.
-        let details = session.send_within(&Call::backups(), TIMEOUT).await;
+        let details = requester.send_within(&Call::backups(), TIMEOUT).await;
         let details = details.and_then(|it| it.json::<Backups>()).ok();
         let cause = details.and_then(|it| it.schedule?.last_ended?.error);
         problem.extend(cause.map(|cause| format!(": {cause}")));
-        problem.push_str(&format!("; see: {}", session.globals.suggest("backup schedule")));
+        problem.push_str(&format!("; see: {}", requester.globals.suggest("backup schedule")));
     }
     (Some(field), problem.map(|it| output::on_a_line(&it, 1000)))
 }

@@ -14,7 +14,7 @@ use super::remote::Remote;
 use crate::commands::transfer::{Progress, blocking, confirm_prune, counted};
 use crate::commands::warnings;
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::diff::Printer;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
@@ -57,7 +57,7 @@ async fn run(
     let noted = source.warnings().len();
     let printer = (options.dry_run && format == Format::Table).then(|| Printer::new(globals.color));
     let mut remote =
-        Remote { session: Session::open(globals)?, progress: progress.clone(), printer };
+        Remote { requester: Requester::open(globals)?, progress: progress.clone(), printer };
     let plan = Plan::new(source, &mut remote).await.map_err(|error| error.failure)?;
     progress.clear();
     warnings::print(&plan.summary.warnings[noted..]);
@@ -72,7 +72,7 @@ async fn run(
     confirm_prune(&what, removed, &plan.first_removed, globals).await?;
     // The time that the user needs to confirm must not count for `--timeout`.
     if removed > 0 && !globals.yes {
-        remote.session = Session::open(globals)?;
+        remote.requester = Requester::open(globals)?;
     }
     let selection = plan.bounds.as_ref().map(revert_selection);
     is_writing.set(true);
@@ -82,7 +82,7 @@ async fn run(
         error.failure.hint(hint)
     })?;
     progress.clear();
-    remote.session.client.close_sessions().await;
+    remote.requester.client.close_sessions().await;
     // After a lost response, the second attempt of the write finds equal keys, and does not learn its revision.
     let before =
         if summary.writes == 1 { summary.revision.get().saturating_sub(1) } else { compared };

@@ -7,7 +7,7 @@ use remex_etcd::proto::MirrorResponse;
 use super::report::{self, Reporter};
 use crate::commands::cluster::status::mirror::{MirrorStatus, describe_time};
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::stop::{Input, Stop};
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
@@ -53,7 +53,7 @@ pub(super) async fn run(
 
 /// Fails if the cluster is known to be a mirror. Its own refusal would come with the advice to repeat the import.
 pub(super) async fn check_writable(globals: &Globals) -> Result<(), Failure> {
-    let response = Session::open(globals)?.send(&Call::read("/v1/cluster")).await;
+    let response = Requester::open(globals)?.send(&Call::read("/v1/cluster")).await;
     if !response.ok().as_ref().and_then(MirrorStatus::read).is_some_and(|it| it.read_only) {
         return Ok(());
     }

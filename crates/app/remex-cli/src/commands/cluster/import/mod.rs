@@ -29,9 +29,9 @@ use super::snapshot::verify::read_start;
 use crate::commands::dry_run;
 use crate::commands::transfer::counted;
 use crate::options::Globals;
+use crate::requester::Requester;
 use crate::server::lost_accounts;
 use crate::server::mirror::source::SourceOptions;
-use crate::session::Session;
 use crate::stop::{Input, Stop};
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
@@ -323,7 +323,7 @@ impl Import {
         if self.data_dir.is_none() {
             let delete = DeletePrefix { all: true, dry_run: true, ..DeletePrefix::default() };
             removed =
-                Session::open(globals)?.send(&delete.call("")).await?.json::<Deleted>()?.deleted;
+                Requester::open(globals)?.send(&delete.call("")).await?.json::<Deleted>()?.deleted;
         }
         if removed > 0 && !self.replace {
             return Err(Failure::new(

@@ -5,7 +5,7 @@ use remex_model::{Error, Key, Revision};
 use remex_ops::import::{BatchLimits, BatchReport, Entry, ImportCounts, Phase, Target};
 
 use crate::commands::transfer::{Progress, local_failure};
-use crate::session::{Session, request_timeout};
+use crate::requester::{Requester, request_timeout};
 use crate::terminal::diff::Printer;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output;
@@ -16,7 +16,7 @@ const ATTEMPTS_MIN: u32 = 4;
 /// A cluster that receives an import.
 #[derive(Debug)]
 pub(super) struct Remote<'a> {
-    pub(super) session: Session<'a>,
+    pub(super) requester: Requester<'a>,
     pub(super) progress: Progress,
     /// Prints the differences of each batch.
     pub(super) printer: Option<Printer>,
@@ -67,10 +67,10 @@ impl Remote<'_> {
         let (mut lines, mut import) = (String::new(), Import::default());
         entries.into_iter().for_each(|entry| entry.encode(&mut lines));
         (import.dry_run, import.diff) = (phase == Phase::Compare, self.printer.is_some());
-        let (call, session) = (import.call(lines), &self.session);
-        session.print_verbose(&call);
-        let timeout = session.time_left(ATTEMPTS_MIN * request_timeout());
-        Ok(session.client.send_within(&call, timeout).await?.json()?)
+        let (call, requester) = (import.call(lines), &self.requester);
+        requester.print_verbose(&call);
+        let timeout = requester.time_left(ATTEMPTS_MIN * request_timeout());
+        Ok(requester.client.send_within(&call, timeout).await?.json()?)
     }
 
     /// Prints the differences of a batch. Requests those that did not fit into the response.
@@ -101,9 +101,9 @@ impl Target for Remote<'_> {
     ) -> Result<(), Refusal> {
         let (prefix, mut options) = (String::from_utf8_lossy(prefix.as_bytes()), Export::default());
         options.keys_only = true;
-        self.session.print_verbose(&options.call(&prefix));
+        self.requester.print_verbose(&options.call(&prefix));
         self.progress.begin("Listing", None);
-        let mut export = self.session.client.export(&prefix, &options).await?;
+        let mut export = self.requester.client.export(&prefix, &options).await?;
         while let Some(lines) = export.next().await? {
             for line in lines.split_inclusive(|byte| *byte == b'\n') {
                 visit(Entry::parse_key(line)?)?;

@@ -4,7 +4,7 @@ use remex_client::{Call, Cluster};
 use remex_model::{ClusterId, ClusterVersion};
 
 use crate::options::Globals;
-use crate::session::{Session, show_notice};
+use crate::requester::{Requester, show_notice};
 use crate::terminal::exit::{Exit, Failure};
 
 /// Fails if a member is too old for the accounts. Prints a notice if the import ends the way back to an earlier release.
@@ -52,7 +52,7 @@ pub(super) async fn check_mirror(globals: &Globals) -> Result<(), Failure> {
 }
 
 async fn read_cluster(globals: &Globals) -> Option<Cluster> {
-    Session::open(globals).ok()?.send(&Call::read("/v1/cluster")).await.ok()?.json().ok()
+    Requester::open(globals).ok()?.send(&Call::read("/v1/cluster")).await.ok()?.json().ok()
 }
 
 /// `features` is what needs the version, in the plural.

@@ -9,7 +9,7 @@ use remex_client::{
 
 use crate::commands::dry_run::{self, DryRun};
 use crate::options::Globals;
-use crate::session::{self, NodeAddress, Session, request_timeout};
+use crate::requester::{self, NodeAddress, Requester, request_timeout};
 use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
 
@@ -46,17 +46,20 @@ pub(crate) struct Add {
 
 impl Add {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
-        let session = Session::open(globals)?;
+        let requester = Requester::open(globals)?;
         let peer_address = match NodeAddress::parse(&self.peer_addr)? {
             NodeAddress::Client(node) => {
-                session::peer_address(&session.secured(node), session.time_left(request_timeout()))
-                    .await?
+                requester::peer_address(
+                    &requester.secured(node),
+                    requester.time_left(request_timeout()),
+                )
+                .await?
             }
             NodeAddress::Peer(address) => address,
         };
         let add =
             AddMember { peer_address, name: self.name, learner: self.learner, force: self.force };
-        let member = send(&session, &add.call()).await?;
+        let member = send(&requester, &add.call()).await?;
         if let Some(member) = member.filter(|member| member.role == "learner" && !self.learner) {
             globals.note(&format!(
                 "{} is a learner and becomes a voter once it has caught up: remex cluster members",
@@ -97,11 +100,11 @@ impl Change {
             Action::Demote => ChangeMember::demote(self.name),
         };
         let change = if self.force { change.force() } else { change };
-        let (session, call) = (Session::open(globals)?, change.call());
+        let (requester, call) = (Requester::open(globals)?, change.call());
         if self.dry_run.is_on {
-            return dry_run::ask(&session, call, Failure::from).await?.print(globals, &[]);
+            return dry_run::ask(&requester, call, Failure::from).await?.print(globals, &[]);
         }
-        let Some(Member { name, pending, .. }) = send(&session, &call).await? else {
+        let Some(Member { name, pending, .. }) = send(&requester, &call).await? else {
             return Ok(());
         };
         let state = match (action, pending) {
@@ -137,11 +140,12 @@ pub(crate) struct Transfer {
 impl Transfer {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
-        let (session, call) = (Session::open(globals)?, TransferOptions { to: self.name }.call());
+        let (requester, call) =
+            (Requester::open(globals)?, TransferOptions { to: self.name }.call());
         if self.dry_run.is_on {
-            return dry_run::ask(&session, call, Failure::from).await?.print(globals, &[]);
+            return dry_run::ask(&requester, call, Failure::from).await?.print(globals, &[]);
         }
-        let response = request(&session, &call).await?;
+        let response = request(&requester, &call).await?;
         if format == Format::Json {
             return output::document(&response.body);
         }
@@ -152,9 +156,9 @@ impl Transfer {
 }
 
 /// Sends a membership change and prints the changed member. Returns the member, unless the output is JSON.
-async fn send(session: &Session<'_>, call: &Call) -> Result<Option<Member>, Failure> {
-    let format = output::choose(session.globals.output, &[Format::Value, Format::Json])?;
-    let response = request(session, call).await?;
+async fn send(requester: &Requester<'_>, call: &Call) -> Result<Option<Member>, Failure> {
+    let format = output::choose(requester.globals.output, &[Format::Value, Format::Json])?;
+    let response = request(requester, call).await?;
     if format == Format::Json {
         return output::document(&response.body).map(|()| None);
     }
@@ -164,14 +168,14 @@ async fn send(session: &Session<'_>, call: &Call) -> Result<Option<Member>, Fail
     Ok(Some(member))
 }
 
-async fn request(session: &Session<'_>, call: &Call) -> Result<Response, Failure> {
-    session.send_within(call, CHANGE_TIMEOUT).await.map_err(|error| {
+async fn request(requester: &Requester<'_>, call: &Call) -> Result<Response, Failure> {
+    requester.send_within(call, CHANGE_TIMEOUT).await.map_err(|error| {
         let is_unknown = error.status.is_none() && error.outcome == Outcome::Unknown;
         let failure = Failure::from(error);
         if !is_unknown {
             return failure;
         }
-        let members = session.globals.suggest("cluster members");
+        let members = requester.globals.suggest("cluster members");
         failure
             .hint(format!("the membership change may have been applied; to check, run: {members}"))
     })

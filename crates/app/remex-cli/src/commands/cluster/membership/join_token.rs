@@ -7,7 +7,7 @@ use remex_client::{Call, Method};
 use remex_model::units;
 
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
 
@@ -46,7 +46,7 @@ impl JoinToken {
         let call = Call::write(Method::POST, "/v1/cluster/join-tokens")
             .header("content-type", "application/json")
             .body(format!(r#"{{"ttl":"{}s"}}"#, self.ttl.as_secs()));
-        let response = Session::open(globals)?.send(&call).await?;
+        let response = Requester::open(globals)?.send(&call).await?;
         if format == Format::Json {
             return output::document(&response.body);
         }

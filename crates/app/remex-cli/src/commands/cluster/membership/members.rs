@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::commands::cluster::status::mirror::describe_time;
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
 use crate::version;
@@ -29,7 +29,7 @@ pub(crate) struct Members {}
 impl Members {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Table, Format::Json])?;
-        let response = Session::open(globals)?.send(&Call::read("/v1/cluster/members")).await?;
+        let response = Requester::open(globals)?.send(&Call::read("/v1/cluster/members")).await?;
         if format == Format::Json {
             return output::document(&response.body);
         }

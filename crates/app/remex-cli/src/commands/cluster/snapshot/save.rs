@@ -15,8 +15,8 @@ use tokio::time::timeout;
 
 use crate::commands::dry_run::{self, DryRun};
 use crate::options::Globals;
+use crate::requester::Requester;
 use crate::server::writable::check_writable;
-use crate::session::Session;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 
@@ -48,12 +48,12 @@ impl Save {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
         check_replaceable(&self.file, globals)?;
-        let session = Session::open(globals)?;
+        let requester = Requester::open(globals)?;
         if self.dry_run.is_on {
-            return self.preview(&session).await;
+            return self.preview(&requester).await;
         }
         let limit = globals.timeout.unwrap_or(Duration::MAX);
-        timeout(limit, self.save(&session, format)).await.unwrap_or_else(|_elapsed| {
+        timeout(limit, self.save(&requester, format)).await.unwrap_or_else(|_elapsed| {
             let limit = remex_input::time::format(limit);
             let message = format!("the snapshot did not arrive within {limit}");
             Err(Failure::new(Exit::Unavailable, message)
@@ -61,12 +61,12 @@ impl Save {
         })
     }
 
-    async fn preview(&self, session: &Session<'_>) -> Result<(), Failure> {
+    async fn preview(&self, requester: &Requester<'_>) -> Result<(), Failure> {
         let mut call = Call::read("/v1/snapshot");
-        if session.globals.consistency == Consistency::Stale {
+        if requester.globals.consistency == Consistency::Stale {
             call = call.query("consistency", "stale");
         }
-        dry_run::ask(session, call, Failure::from).await?;
+        dry_run::ask(requester, call, Failure::from).await?;
         let (file, path) = (&self.file, Path::new(&self.file));
         let (action, directory) = match lookup::find(path) {
             _ if file == "-" => ("write a snapshot to standard output".to_owned(), None),
@@ -82,13 +82,13 @@ impl Save {
             directory.metadata().map_err(|error| not_written(path, &error))?;
             check_writable(directory)?;
         }
-        dry_run::print(session.globals, &[action])
+        dry_run::print(requester.globals, &[action])
     }
 
-    async fn save(&self, session: &Session<'_>, format: Format) -> Result<(), Failure> {
-        let globals = session.globals;
-        let limit = session.time_left(Snapshot::BEGIN_TIMEOUT);
-        let snapshot = session.client.snapshot_within(globals.consistency, limit).await;
+    async fn save(&self, requester: &Requester<'_>, format: Format) -> Result<(), Failure> {
+        let globals = requester.globals;
+        let limit = requester.time_left(Snapshot::BEGIN_TIMEOUT);
+        let snapshot = requester.client.snapshot_within(globals.consistency, limit).await;
         let snapshot = snapshot.map_err(|error| {
             let is_leaderless = error.code == "no_leader";
             let failure = Failure::from(error);

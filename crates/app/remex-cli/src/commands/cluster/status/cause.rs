@@ -5,7 +5,7 @@ use std::time::Duration;
 use remex_client::{Call, Client, Cluster, Response};
 use serde::Deserialize;
 
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::output;
 
 /// Time limit of one request.
@@ -53,11 +53,11 @@ impl Cause {
     pub(super) async fn find(
         cluster: &Cluster,
         response: &Response,
-        session: &Session<'_>,
+        requester: &Requester<'_>,
     ) -> Self {
         if cluster.id.is_none() {
             return Self {
-                waits_for: waits_for(&response.endpoint, session).await,
+                waits_for: waits_for(&response.endpoint, requester).await,
                 ..Self::default()
             };
         }
@@ -77,8 +77,8 @@ impl Cause {
     }
 }
 
-async fn waits_for(url: &str, session: &Session<'_>) -> Option<String> {
-    let client = Client::for_node(session.secured(url.parse().ok()?), REQUEST_TIMEOUT);
+async fn waits_for(url: &str, requester: &Requester<'_>) -> Option<String> {
+    let client = Client::for_node(requester.secured(url.parse().ok()?), REQUEST_TIMEOUT);
     let error = client.send(&Call::read("/readyz")).await.err()?;
     let check = error.problem.checks.into_iter().find(|check| check.name == "join")?;
     Some(output::on_a_line(&check.detail, 1000))

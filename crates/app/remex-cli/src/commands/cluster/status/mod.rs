@@ -18,7 +18,7 @@ use self::mirror::MirrorStatus;
 use super::backup;
 use super::membership::{Commits, ago, read_commits, table};
 use crate::options::Globals;
-use crate::session::{Session, request_timeout};
+use crate::requester::{Requester, request_timeout};
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 use crate::terminal::shell;
@@ -47,13 +47,13 @@ pub(crate) struct Status {}
 impl Status {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Table, Format::Json])?;
-        let session = Session::open(globals)?;
-        let (mut cluster, mut response) = request(&session, request_timeout()).await?;
+        let requester = Requester::open(globals)?;
+        let (mut cluster, mut response) = request(&requester, request_timeout()).await?;
         // A node that was removed or waits for an invitation knows no cluster. Then the other endpoints are queried.
         let mut others = globals.endpoints()?;
         others.retain(|endpoint| endpoint.to_string() != response.endpoint);
         for endpoint in others.into_iter().filter(|_| cluster.id.is_none()) {
-            let other = session.elsewhere(endpoint)?;
+            let other = requester.elsewhere(endpoint)?;
             if let Ok((known, from)) = request(&other, FURTHER_TIMEOUT).await
                 && known.id.is_some()
             {
@@ -62,13 +62,13 @@ impl Status {
             }
         }
         let first = response.clone();
-        if let Some(answer) = find_leader(&cluster, &session).await {
+        if let Some(answer) = find_leader(&cluster, &requester).await {
             (cluster, response) = answer;
         }
         let leader = cluster.members.iter().find(|member| member.leader);
         let leader = leader.filter(|leader| leader.client_url != response.endpoint);
         if let Some(Ok(leader)) = leader.map(|leader| leader.client_url.parse::<Endpoint>()) {
-            match request(&session.elsewhere(leader)?, FURTHER_TIMEOUT).await {
+            match request(&requester.elsewhere(leader)?, FURTHER_TIMEOUT).await {
                 // A node that has just lost its data belongs to no cluster, so its response is ignored.
                 Ok((known, _)) if known.id != cluster.id => {}
                 Ok(answer) => (cluster, response) = answer,
@@ -78,9 +78,9 @@ impl Status {
                 )),
             }
         }
-        let cause = Cause::find(&cluster, &response, &session).await;
-        let mut warnings = warnings::collect(&cluster, &first, &session).await;
-        let (backups, backup_problem) = backup::status::describe(&response, &session).await;
+        let cause = Cause::find(&cluster, &response, &requester).await;
+        let mut warnings = warnings::collect(&cluster, &first, &requester).await;
+        let (backups, backup_problem) = backup::status::describe(&response, &requester).await;
         warnings.extend(backup_problem);
         let mirror = MirrorStatus::read(&response);
         warnings.extend(mirror.iter().flat_map(|mirror| mirror.problems(globals)));
@@ -100,20 +100,23 @@ impl Status {
     }
 }
 
-async fn request(session: &Session<'_>, timeout: Duration) -> Result<(Cluster, Response), Error> {
-    let response = session.send_within(&Call::read("/v1/cluster"), timeout).await?;
+async fn request(
+    requester: &Requester<'_>,
+    timeout: Duration,
+) -> Result<(Cluster, Response), Error> {
+    let response = requester.send_within(&Call::read("/v1/cluster"), timeout).await?;
     Ok((response.json()?, response))
 }
 
 /// Gets the leader from the members, if the responding node knows none although it has not lost the quorum. A node
 /// whose disk hangs, or that repairs its data, does not learn the result of an election.
-async fn find_leader(cluster: &Cluster, session: &Session<'_>) -> Option<(Cluster, Response)> {
+async fn find_leader(cluster: &Cluster, requester: &Requester<'_>) -> Option<(Cluster, Response)> {
     let is_lost = cluster.quorum.voters > 0 && quorum(cluster).is_lost();
     if cluster.id.is_none() || cluster.leader.is_some() || is_lost {
         return None;
     }
     let ask = async |member: &Member| {
-        let other = session.elsewhere(member.client_url.parse().ok()?).ok()?;
+        let other = requester.elsewhere(member.client_url.parse().ok()?).ok()?;
         request(&other, FURTHER_TIMEOUT).await.ok()
     };
     let mut answers = join_all(cluster.members.iter().map(ask)).await.into_iter().flatten();

@@ -8,7 +8,7 @@ use remex_client::{Call, Cluster, Finding, Member, Response};
 use serde::Deserialize;
 
 use super::{TEXT_MAX, expiry};
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::output;
 
 /// Time limit of the request to each member.
@@ -24,16 +24,16 @@ struct Refusals {
 pub(super) async fn collect(
     cluster: &Cluster,
     first: &Response,
-    session: &Session<'_>,
+    requester: &Requester<'_>,
 ) -> Vec<String> {
-    let doctor = session.globals.suggest("doctor");
+    let doctor = requester.globals.suggest("doctor");
     let line = |title: &str| format!("{}; see: {doctor}", output::on_a_line(title, TEXT_MAX));
     let refusals = |response: &Response| -> Vec<String> {
         let Refusals { refusals } = response.json().unwrap_or_default();
         refusals.iter().map(|finding| line(&finding.title)).collect()
     };
     let ask = async |member: &Member| {
-        let node = session.elsewhere(member.client_url.parse().ok()?).ok()?;
+        let node = requester.elsewhere(member.client_url.parse().ok()?).ok()?;
         let call = Call::read("/v1/cluster");
         let response = tokio::time::timeout(TIMEOUT, node.client.once(&call)).await.ok()?.ok()?;
         let known = response.json::<Cluster>().ok().filter(|known| known.id == cluster.id)?;

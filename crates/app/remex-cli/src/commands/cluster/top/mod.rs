@@ -16,7 +16,7 @@ use tokio::time::sleep;
 
 use self::screen::Screen;
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output;
 
@@ -43,8 +43,8 @@ impl Top {
             )
             .hint(format!("for a script: {}", globals.suggest("status -o json"))));
         }
-        let session = Session::open_long(globals)?;
-        let mut events = session.begin(|| session.client.cluster_events()).await?;
+        let requester = Requester::open_long(globals)?;
+        let mut events = requester.begin(|| requester.client.cluster_events()).await?;
         let mut terminate = signal(SignalKind::terminate()).map_err(terminal_failed)?;
         let mut terminal = Terminal(ratatui::try_init().map_err(terminal_failed)?);
         let mut screen = Screen::new(output::is_colored(globals.color));
@@ -61,7 +61,7 @@ impl Top {
                     return Ok(());
                 },
                 _ = terminate.recv() => return Ok(()),
-                () = session.timed_out() => return Ok(()),
+                () = requester.timed_out() => return Ok(()),
             }
         }
     }

@@ -14,7 +14,7 @@ use crate::commands::history::subject::Subject;
 use crate::commands::transfer::counted;
 use crate::commands::warnings::Warnings;
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 
@@ -184,11 +184,11 @@ async fn note_undo(request: &CopyKeys, copied: &Copied, globals: &Globals) -> Re
     };
     let before = copied.revision.saturating_sub(1);
     // A revert checks all keys of its prefix and writes the old values, so it can exceed a limit that the copy has not.
-    let session = Session::open(globals)?;
+    let requester = Requester::open(globals)?;
     let mut steps = "";
     for subject in &subjects {
         let dry_run = subject.revert(before.into()).dry_run();
-        match session.client.revert(&dry_run).await {
+        match requester.client.revert(&dry_run).await {
             Err(error) if error.code == "request_too_large" => steps = " --steps",
             Err(error) if error.code == "compacted" => {
                 globals.note(
@@ -208,7 +208,7 @@ async fn note_undo(request: &CopyKeys, copied: &Copied, globals: &Globals) -> Re
 
 /// Uses a new client, because the time that the user needs to confirm must not count for `--timeout`.
 async fn send(request: &CopyKeys, globals: &Globals) -> Result<Response, Failure> {
-    Session::open(globals)?.send(&request.call()).await.map_err(|error| {
+    Requester::open(globals)?.send(&request.call()).await.map_err(|error| {
         let hint = match error.code.as_str() {
             "key_not_found" if request.from.contains('*') => {
                 "`*` is no wildcard: give the start of the keys, with --prefix"

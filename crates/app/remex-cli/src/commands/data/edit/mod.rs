@@ -19,7 +19,7 @@ use serde_json::value::RawValue;
 use self::draft::{Draft, interrupted};
 use super::lock::signals::Signals;
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::diff::Printer;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::{output, shell};
@@ -167,8 +167,8 @@ impl Editing<'_> {
     /// Sends a conditional write. Returns whether its condition held.
     async fn write(&mut self, call: Call) -> Result<bool, Failure> {
         // The time in the editor does not count for `--timeout`.
-        let session = Session::open(self.globals)?;
-        match until_signal(&mut self.signals, async { Ok(session.send(&call).await) }).await? {
+        let requester = Requester::open(self.globals)?;
+        match until_signal(&mut self.signals, async { Ok(requester.send(&call).await) }).await? {
             Ok(response) => {
                 self.globals.note(&format!("revision {}", response.json::<PutResult>()?.revision));
                 Ok(true)
@@ -286,9 +286,9 @@ fn bytes_of(entry: Option<&Entry>) -> &[u8] {
 }
 
 async fn read(key: &str, globals: &Globals) -> Result<Option<Entry>, Failure> {
-    let session = Session::open(globals)?;
-    session.print_verbose(&Get::default().call(key)?);
-    Ok(session.client.get(key).await?)
+    let requester = Requester::open(globals)?;
+    requester.print_verbose(&Get::default().call(key)?);
+    Ok(requester.client.get(key).await?)
 }
 
 async fn until_signal<T>(

@@ -21,7 +21,7 @@ use rustix::process::{Signal, getpid, kill_process};
 use self::process::Process;
 use self::signals::Signals;
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::{Exit, Failure};
 
 /// The text for [`Loss::Removed`].
@@ -75,11 +75,11 @@ impl Lock {
             return exit_with(supervisor::run(parent, &self.name, &self.command).await?);
         }
         let mut signals = Signals::listen()?;
-        let open = if self.wait.is_zero() { Session::open } else { Session::open_long };
-        let session = open(globals)?;
-        let wait = self.wait.min(session.time_left(Duration::MAX));
+        let open = if self.wait.is_zero() { Requester::open } else { Requester::open_long };
+        let requester = open(globals)?;
+        let wait = self.wait.min(requester.time_left(Duration::MAX));
         let lock = LockOptions { wait, ttl: self.ttl, value: holder_name() };
-        let taken = signals.take_lock(&session.client, &self.name, &lock).await;
+        let taken = signals.take_lock(&requester.client, &self.name, &lock).await;
         let guard = taken.map_err(|failure| match failure.exit {
             Exit::ConditionFailed if wait < self.wait => {
                 failure.hint("to wait longer for the lock, use a longer --timeout")
@@ -90,12 +90,12 @@ impl Lock {
         let mut process = match Process::start(&self.name, &self.command, &guard) {
             Ok(process) => process,
             Err(failure) => {
-                release(guard, &session).await;
+                release(guard, &requester).await;
                 return Err(failure);
             }
         };
         let ended = supervise(&mut process, &guard, &mut signals, globals).await;
-        release(guard, &session).await;
+        release(guard, &requester).await;
         exit_with(ended?)
     }
 }
@@ -161,11 +161,11 @@ fn exit_with(code: u8) -> Result<(), Failure> {
 }
 
 /// Releases a lock. An error does not change the exit code, because the lock also ends without this request.
-pub(super) async fn release(guard: LockGuard, session: &Session<'_>) {
+pub(super) async fn release(guard: LockGuard, requester: &Requester<'_>) {
     let ttl = guard.ttl();
     match guard.release().await {
-        Ok(()) => session.client.close_sessions().await,
-        Err(error) => session.globals.note(&format!(
+        Ok(()) => requester.client.close_sessions().await,
+        Err(error) => requester.globals.note(&format!(
             "cannot release the lock, so it ends in up to {}: {}",
             remex_input::time::format(ttl),
             error.problem.detail

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use crate::commands::data::del;
 use crate::commands::warnings;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::Failure;
 
 /// Number of checked prefixes in each branch. Each one takes a request.
@@ -21,13 +21,13 @@ pub(super) struct Deletes {
 impl Deletes {
     /// Looks at the keys, which must happen before the transaction deletes them.
     pub(super) async fn check(
-        session: &Session<'_>,
+        requester: &Requester<'_>,
         transaction: &Transaction,
     ) -> Result<Self, Failure> {
         // The node reports a transaction that is nested too deeply for this conversion.
         let fields = serde_json::to_value(transaction).unwrap_or_default();
-        let then = check_branch(session, &fields["then"]).await?;
-        let otherwise = check_branch(session, &fields["else"]).await?;
+        let then = check_branch(requester, &fields["then"]).await?;
+        let otherwise = check_branch(requester, &fields["else"]).await?;
         Ok(Self { then, otherwise })
     }
 
@@ -37,12 +37,12 @@ impl Deletes {
     }
 }
 
-async fn check_branch(session: &Session<'_>, branch: &Value) -> Result<Vec<String>, Failure> {
+async fn check_branch(requester: &Requester<'_>, branch: &Value) -> Result<Vec<String>, Failure> {
     let operations = branch.as_array().into_iter().flatten();
     let prefixes = Vec::from_iter(operations.filter_map(|it| it["delete"]["prefix"].as_str()));
     let mut found = Vec::new();
     for prefix in prefixes.iter().take(PREFIXES_MAX) {
-        match session.send(&del::dry_run_call(prefix)).await {
+        match requester.send(&del::dry_run_call(prefix)).await {
             Ok(response) => found.extend(warnings::of(&response)?),
             // The transaction may still be allowed, for example without the permission to read.
             Err(error) if matches!(error.status, Some(400..500)) => {}

@@ -13,7 +13,7 @@ use self::deletes::Deletes;
 use super::ls;
 use crate::commands::dry_run::{self, DryRun};
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 
@@ -74,16 +74,16 @@ impl Txn {
         let format =
             output::choose(globals.output, &[Format::Value, Format::Ndjson, Format::Json])?;
         let transaction = parse(&read(self.file).await?)?;
-        let session = Session::open(globals)?;
-        let deletes = Deletes::check(&session, &transaction).await?;
+        let requester = Requester::open(globals)?;
+        let deletes = Deletes::check(&requester, &transaction).await?;
         if self.dry_run.is_on {
-            let answer = dry_run::ask(&session, transaction.call(), Failure::from).await?;
+            let answer = dry_run::ask(&requester, transaction.call(), Failure::from).await?;
             answer.print(globals, &["succeeded", "revision"])?;
             let succeeded = answer.fields["succeeded"] == true;
             deletes.warn(succeeded);
             return if succeeded { Ok(()) } else { Err(Failure::silent(Exit::ConditionFailed)) };
         }
-        let response = session.send(&transaction.call()).await?;
+        let response = requester.send(&transaction.call()).await?;
         let result = TransactionResult::from_response(&response)?;
         deletes.warn(result.succeeded);
         let (revision, items) = (result.revision, ExactItem::of_transaction(&response)?);

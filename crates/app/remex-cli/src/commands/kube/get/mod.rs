@@ -12,7 +12,7 @@ use self::table::Tables;
 use super::scope::{Content, qualify};
 use super::{Scope, changes};
 use crate::options::{self, Globals};
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
 use crate::terminal::shell;
@@ -98,10 +98,10 @@ impl Get {
         let is_list = objects.name.is_none();
         let has_kinds = objects.kind.as_deref().is_some_and(|it| it == "all" || it.contains(','));
         let mut tables = Tables::new(self.scope.all_namespaces, has_kinds);
-        let session = Session::open(globals)?;
+        let requester = Requester::open(globals)?;
         let mut printed = Printed::default();
         loop {
-            let response = session.send(&get.call()).await;
+            let response = requester.send(&get.call()).await;
             let page: KubeObjectPage =
                 response.map_err(|it| explain(it, &get.objects, globals))?.json()?;
             for item in page.items {

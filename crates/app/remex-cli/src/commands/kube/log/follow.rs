@@ -10,7 +10,7 @@ use super::view::View;
 use crate::commands::history::report;
 use crate::commands::kube::changes::{PAGE_CHANGES, PAGE_TIMEOUT, explain};
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::Failure;
 use crate::terminal::output;
 
@@ -40,7 +40,7 @@ struct Period {
 }
 
 struct Follower<'a> {
-    session: &'a Session<'a>,
+    requester: &'a Requester<'a>,
     changes: KubeChanges,
     /// `None` stands for JSON.
     view: Option<View>,
@@ -55,9 +55,9 @@ pub(super) async fn run(
     limit: Option<usize>,
     globals: &Globals,
 ) -> Result<(), Failure> {
-    let session = Session::open(globals)?;
+    let requester = Requester::open(globals)?;
     let limit = if changes.from.is_none() { limit.or(Some(EARLIER_CHANGES)) } else { limit };
-    let mut follower = Follower { session: &session, changes, view, has_begun: false };
+    let mut follower = Follower { requester: &requester, changes, view, has_begun: false };
     follower.catch_up(limit).await?;
     follower.has_begun = true;
     if output::is_terminal() {
@@ -70,7 +70,7 @@ pub(super) async fn run(
         };
         tokio::select! {
             biased;
-            () = session.timed_out() => return Ok(()),
+            () = requester.timed_out() => return Ok(()),
             result = poll => result?,
         }
     }
@@ -114,7 +114,7 @@ impl Follower<'_> {
             if let Some(end) = &page.end
                 && changes.after.is_some_and(|after| after < end.oldest_revision)
             {
-                self.session
+                self.requester
                     .globals
                     .note(&format!("changes may be missing: {}", report::describe_end(end)));
             }
@@ -136,19 +136,19 @@ impl Follower<'_> {
 
     /// Retries during an outage.
     async fn read_page(&self, changes: &KubeChanges) -> Result<Response, Error> {
-        let session = self.session;
+        let requester = self.requester;
         let call = changes.log_call();
-        session.print_verbose(&call);
+        requester.print_verbose(&call);
         let mut is_reported = false;
         loop {
             // A request on a dead connection must not use up a long `--timeout`.
-            let timeout = session.time_left(PAGE_TIMEOUT).min(PAGE_TIMEOUT);
-            let error = match session.client.send_within(&call, timeout).await {
-                Err(error) if self.has_begun && session.client.is_interruption(&error) => error,
+            let timeout = requester.time_left(PAGE_TIMEOUT).min(PAGE_TIMEOUT);
+            let error = match requester.client.send_within(&call, timeout).await {
+                Err(error) if self.has_begun && requester.client.is_interruption(&error) => error,
                 result => return result,
             };
             if !is_reported {
-                session.globals.note(&format!("cannot read the log, still retrying: {error}"));
+                requester.globals.note(&format!("cannot read the log, still retrying: {error}"));
                 is_reported = true;
             }
             tokio::time::sleep(PAUSE).await;

@@ -18,7 +18,7 @@ pub(super) use self::arguments::Undo;
 use self::report::{Manifests, Undone};
 use crate::commands::cluster::backup::report::spinner;
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format, counted};
 
@@ -204,9 +204,9 @@ impl Run<'_> {
         step: &str,
         timeout: Duration,
     ) -> Result<Result<Response, Error>, Failure> {
-        let session = Session::open(self.globals)?;
+        let requester = Requester::open(self.globals)?;
         let _spinner = spinner(step.to_owned(), self.globals);
-        Ok(session.send_within(&call(&self.body), timeout).await)
+        Ok(requester.send_within(&call(&self.body), timeout).await)
     }
 
     fn explain_refusal(&self, error: Error) -> Failure {

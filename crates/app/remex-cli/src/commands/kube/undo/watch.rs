@@ -12,7 +12,7 @@ use super::arguments::Arguments;
 use super::report::Named;
 use crate::commands::cluster::backup::report::spinner;
 use crate::options::Globals;
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, counted};
 use crate::terminal::shell;
@@ -124,7 +124,7 @@ impl Watched {
 
     /// Reads the state of all objects. Returns whether the cluster lacks Nodes.
     async fn poll(&mut self, selected: &KubeObjects, globals: &Globals) -> Result<bool, Failure> {
-        let session = Session::open(globals)?;
+        let requester = Requester::open(globals)?;
         let names = Vec::from_iter(self.states.keys().cloned());
         let mut lacks_nodes = false;
         let namespaces = names.chunk_by(|one, other| one.namespace == other.namespace);
@@ -134,7 +134,7 @@ impl Watched {
                 Some(Vec::from_iter(batch.iter().map(|name| name.object.as_str())).join(","));
             objects.namespace.clone_from(&batch[0].namespace);
             objects.etcd_prefix.clone_from(&selected.etcd_prefix);
-            let page: Page = session
+            let page: Page = requester
                 .send_within(&Call::kube_readiness(&objects), REQUEST_TIMEOUT)
                 .await?
                 .json()?;

@@ -15,7 +15,7 @@ use self::arguments::{Action, Keys, RoleAction, TokenAction, UserAction, token_i
 use crate::commands::{dry_run, selection};
 use crate::options::Globals;
 use crate::options::credentials::{Password, new_password, password};
-use crate::session::Session;
+use crate::requester::Requester;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 
@@ -53,12 +53,12 @@ impl Auth {
         }
         let request = self.action.request().await?;
         if self.action.is_dry_run() {
-            let session = Session::open(globals)?;
-            return dry_run::ask(&session, request.call, explain).await?.print(globals, &[]);
+            let requester = Requester::open(globals)?;
+            return dry_run::ask(&requester, request.call, explain).await?.print(globals, &[]);
         }
         let response = match &*self.action {
             Action::Recover { data_dir } => recover(data_dir, &request.call, globals).await?,
-            _ => request.send(&Session::open(globals)?).await.map_err(explain)?,
+            _ => request.send(&Requester::open(globals)?).await.map_err(explain)?,
         };
         if let Action::Role(RoleAction::Grant { keys, .. }) = &*self.action {
             selection::note_prefix_of_rule(keys.prefix.as_deref(), globals);
@@ -99,9 +99,9 @@ impl Request {
         Self { call: with(password.text), as_released: password.as_released.map(with) }
     }
 
-    async fn send(&self, session: &Session<'_>) -> Result<Response, Error> {
-        match (session.send(&self.call).await, &self.as_released) {
-            (Err(error), Some(call)) if error.status == Some(401) => session.send(call).await,
+    async fn send(&self, requester: &Requester<'_>) -> Result<Response, Error> {
+        match (requester.send(&self.call).await, &self.as_released) {
+            (Err(error), Some(call)) if error.status == Some(401) => requester.send(call).await,
             (result, _) => result,
         }
     }
@@ -282,7 +282,7 @@ impl UserAction {
 /// Writes the hash of a random token to the data directory, and sends the request with this token.
 async fn recover(data_dir: &Path, call: &Call, globals: &Globals) -> Result<Response, Failure> {
     let secret = remex::new_token().map_err(|error| Failure::new(Exit::Failure, error.detail))?.0;
-    let session = Session::with_token(globals, &Token::new(&secret)?)?;
+    let requester = Requester::with_token(globals, &Token::new(&secret)?)?;
     let path = data_dir.join(RECOVERY_FILE);
     let written = tempfile::NamedTempFile::new_in(data_dir).and_then(|mut file| {
         file.write_all(&TokenHash::of(secret.as_bytes()).0)?;
@@ -294,7 +294,7 @@ async fn recover(data_dir: &Path, call: &Call, globals: &Globals) -> Result<Resp
         Failure::new(Exit::Failure, format!("cannot write {}: {}", path.display(), error.kind()))
             .hint("run the command as the owner of the node's data directory, and name it with --data-dir")
     })?;
-    let response = session.send(call).await;
+    let response = requester.send(call).await;
     // A node that has accepted the file has removed it.
     std::fs::remove_file(&path).ok();
     Ok(response?)

@@ -11,8 +11,8 @@ use remex_input::path::expand_home;
 use serde_json::Value;
 
 use crate::options::Globals;
+use crate::requester::Requester;
 use crate::runtime;
-use crate::session::Session;
 use crate::terminal::exit::Failure;
 
 /// Time for which the shell waits, unless the line has `--timeout`.
@@ -79,13 +79,14 @@ impl Cluster {
             return Vec::new();
         }
         let typed = typed.to_owned();
-        let keys =
-            self.keys.get_or_init(|| self.read(async move |session| keys(session, typed).await));
+        let keys = self
+            .keys
+            .get_or_init(|| self.read(async move |requester| keys(requester, typed).await));
         keys.iter().map(CompletionCandidate::new).collect()
     }
 
     pub(super) fn members(&self) -> Vec<CompletionCandidate> {
-        let members = self.read(async |session| Ok(session.client.members().await?.members));
+        let members = self.read(async |requester| Ok(requester.client.members().await?.members));
         let candidate = |it: remex_client::Member| {
             let role = if it.leader { "leader".to_owned() } else { it.role };
             CompletionCandidate::new(it.name).help(Some(role.into()))
@@ -96,7 +97,7 @@ impl Cluster {
     /// Runs the requests on a thread, because a host name or a file of credentials can also block.
     fn read<T: Send + 'static>(
         &self,
-        requests: impl AsyncFnOnce(&Session<'_>) -> Result<Vec<T>, Failure> + Send + 'static,
+        requests: impl AsyncFnOnce(&Requester<'_>) -> Result<Vec<T>, Failure> + Send + 'static,
     ) -> Vec<T> {
         let Some(mut globals) = self.globals.clone() else { return Vec::new() };
         let timeout = *globals.timeout.get_or_insert(TIMEOUT);
@@ -104,7 +105,7 @@ impl Cluster {
         let (sender, receiver) = mpsc::channel();
         let work = move || {
             runtime::block_on(async {
-                sender.send(requests(&Session::open(&globals)?).await?).ok();
+                sender.send(requests(&Requester::open(&globals)?).await?).ok();
                 Ok(())
             })
         };
@@ -113,7 +114,7 @@ impl Cluster {
     }
 }
 
-async fn keys(session: &Session<'_>, typed: String) -> Result<Vec<String>, Failure> {
+async fn keys(requester: &Requester<'_>, typed: String) -> Result<Vec<String>, Failure> {
     // A stale read also works without a quorum.
     let list = List {
         keys_only: true,
@@ -121,8 +122,8 @@ async fn keys(session: &Session<'_>, typed: String) -> Result<Vec<String>, Failu
         consistency: Consistency::Stale,
         ..List::default()
     };
-    let page: Value = match session.send(&list.call(&typed).query("delimiter", "/")).await {
-        Err(error) if error.status == Some(403) => return permitted(session, &typed).await,
+    let page: Value = match requester.send(&list.call(&typed).query("delimiter", "/")).await {
+        Err(error) if error.status == Some(403) => return permitted(requester, &typed).await,
         response => response?.json()?,
     };
     let keys = items(&page["items"]).iter().map(|item| &item["key"]);
@@ -136,8 +137,8 @@ async fn keys(session: &Session<'_>, typed: String) -> Result<Vec<String>, Failu
 }
 
 /// Returns the keys and prefixes in the permissions of a user who may not list all keys that start with a text.
-async fn permitted(session: &Session<'_>, typed: &str) -> Result<Vec<String>, Failure> {
-    let user: Value = session.send(&Call::read("/v1/auth/whoami")).await?.json()?;
+async fn permitted(requester: &Requester<'_>, typed: &str) -> Result<Vec<String>, Failure> {
+    let user: Value = requester.send(&Call::read("/v1/auth/whoami")).await?.json()?;
     let names = items(&user["permissions"])
         .iter()
         .filter_map(|it| it["prefix"].as_str().or(it["key"].as_str()));

@@ -18,9 +18,9 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const REQUEST_TIMEOUT_MAX: Duration = Duration::from_hours(24);
 const REQUEST_TIMEOUT_VARIABLE: &str = "REMEX_REQUEST_TIMEOUT";
 
-/// Time for which [`Session::begin`] waits for a proxy that cannot reach a node, if `--timeout` is not given.
+/// Time for which [`Requester::begin`] waits for a proxy that cannot reach a node, if `--timeout` is not given.
 const PROXY_WAIT: Duration = Duration::from_secs(30);
-/// Pause between two attempts of [`Session::begin`].
+/// Pause between two attempts of [`Requester::begin`].
 const BEGIN_PAUSE: Duration = Duration::from_millis(500);
 
 /// Returns the time limit of one request, which applies if `--timeout` is not given.
@@ -44,28 +44,28 @@ fn read_request_timeout() -> Duration {
 
 /// An HTTP client for the requests of one command. All requests together must end within `--timeout`.
 #[derive(Debug)]
-pub(crate) struct Session<'a> {
+pub(crate) struct Requester<'a> {
     pub(crate) globals: &'a Globals,
     pub(crate) client: Client,
     /// Time at which the command must end, if `--timeout` is given.
     deadline: Option<Instant>,
 }
 
-impl<'a> Session<'a> {
+impl<'a> Requester<'a> {
     /// Creates a client for `--endpoint`. The time of `--timeout` starts here.
     pub(crate) fn open(globals: &'a Globals) -> Result<Self, Failure> {
         let deadline = globals.timeout.map(|timeout| Instant::now() + timeout);
         Self::with(globals.endpoints()?, globals, deadline)
     }
 
-    /// Like [`Session::open`], for a command that runs for a long time. A long `--timeout` does not extend the time
+    /// Like [`Requester::open`], for a command that runs for a long time. A long `--timeout` does not extend the time
     /// limit of its requests, because the command would then hang on a connection that has died silently.
     pub(crate) fn open_long(globals: &'a Globals) -> Result<Self, Failure> {
-        let session = Self::open(globals)?;
+        let requester = Self::open(globals)?;
         let timeout = globals.timeout.unwrap_or(Duration::MAX).min(request_timeout());
         let options = Options { timeout, retries: globals.retries, ..Options::default() };
-        let client = new_client(session.client.endpoints().cloned().collect(), options)?;
-        Ok(Self { client, ..session })
+        let client = new_client(requester.client.endpoints().cloned().collect(), options)?;
+        Ok(Self { client, ..requester })
     }
 
     /// Creates a client for another node, with the same options and the same deadline.

@@ -62,7 +62,7 @@ impl Code {
         Self::ALL.get(number).copied().unwrap_or(Self::Unknown)
     }
 
-    /// Returns the status of the JSON gateway.
+    /// Returns the status of the JSON gateway, as in grpc-gateway. For `Canceled`, its versions differ between 408 and 499.
     pub(crate) fn http_status(self) -> StatusCode {
         match self {
             Self::Ok => StatusCode::OK,

@@ -6,6 +6,8 @@
 //!
 //! Only one flush runs at a time. If the disk has no space for it, the frozen buffer returns and is written later. While the
 //! disk stays full, each flush also drops the history, so that deleting keys frees space at once.
+//!
+//! Each `has_bug` is a deliberate defect that the simulator activates, to test that it detects it. Read it as `false`.
 
 use std::sync::{Arc, PoisonError, RwLockReadGuard};
 use std::time::Duration;

@@ -7,7 +7,7 @@ use remex_model::Key;
 use super::facts::{Role, Version};
 use crate::{ObjectId, Registry};
 
-/// What an undo does with an object.
+/// What an undo does with an object. A plan lists its changes in the order of these variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Action {
     /// The object gets its earlier fields.

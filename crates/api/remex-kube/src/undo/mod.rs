@@ -8,6 +8,11 @@
 //!    [`Plan::manifests`] is the alternative that leaves the writing to `kubectl`.
 //! 3. [`readiness()`] reports whether the workloads run.
 //!
+//! Terms:
+//! - An *entry* is a revision in the output of `remex kube log`, and has nothing to do with the Raft log.
+//! - A *derived* object is one that a built-in controller makes from its owner, such as the ReplicaSet of a Deployment.
+//! - A *record* of Helm is the Secret or ConfigMap in which Helm stores one version of a release.
+//!
 //! Invariants:
 //! - The changes depend only on the request and two revisions. So every node computes the changes that a preview has shown, and
 //!   keeps nothing between requests.

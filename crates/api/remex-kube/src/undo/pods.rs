@@ -121,11 +121,13 @@ pub(super) async fn find_affected(
     Ok(affected)
 }
 
-/// Returns whether an object should become ready. A derived object is ready when its owner is.
+/// Returns whether an object should become ready, so that its readiness shows whether the undo has worked. A derived object,
+/// such as the ReplicaSet of a Deployment, is ready when its owner is.
 fn is_watched(version: &Version) -> bool {
     match version.role() {
         _ if version.is_derived() || version.outcome.is_some() || version.is_deleting => false,
         Role::Pod => true,
+        // The binding of a claim is the name of its volume.
         Role::Claim => version.binding.is_some(),
         role => role.is_workload(),
     }
@@ -230,6 +232,8 @@ impl Running {
         if change.current.as_ref().is_some_and(|current| current.is_immutable) {
             return Some((Cause::ImmutableObject, self.users_of(&change.id, false)));
         }
+        // A kubelet updates the mounted folders of a mutable object, so only Pods with a variable or a single file of it count.
+        // If the undo writes an immutable object, all Pods that use it count.
         let is_immutable = change.version().is_immutable;
         let mut pods = self.users_of(&change.id, !is_immutable);
         // A Pod that was not written since the good moment has not started a container since, so it has the good value.
@@ -294,6 +298,7 @@ impl Running {
         Some(steps.join(" && "))
     }
 
+    /// Returns the Pods that refer to an object. With `only_if_read_once`, only those that read it just when a container starts.
     fn users_of(&self, id: &ObjectId, only_if_read_once: bool) -> Vec<&Pod> {
         let is_user = |pod: &&Pod| {
             let mut references = pod.version.references.iter();

@@ -16,6 +16,8 @@ const NAMED_MAX: usize = 20;
 const SENTENCES_MAX: usize = 100;
 
 /// The variants are in the order in which the user sees them.
+///
+/// The position also has a meaning for `named_max`: the user must act on `Lacks` and on all variants after it.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Warning {
     Rewound,
@@ -159,6 +161,7 @@ impl Warning {
 
     /// Returns how many objects the sentence names. One example is enough for a consequence that the user only has to know.
     fn named_max(&self) -> usize {
+        // No `Lacks` sorts before the one with the empty name, so this covers that variant and all later ones.
         let needs_action = *self >= Self::Lacks(String::new());
         let risks_data = matches!(
             self,
@@ -228,7 +231,8 @@ impl Warnings {
     pub(super) fn describe(&self) -> Vec<String> {
         let mut sentences = Vec::new();
         for (warning, objects) in self.objects.iter().take(SENTENCES_MAX) {
-            // Objects that are not in the list of changes can be in any namespace.
+            // A single example needs no namespace. The objects of the longer lists get one, because they may be missing from the
+            // list of changes, and can then be in any namespace.
             let name =
                 if warning.named_max() > 1 { ObjectId::describe } else { ObjectId::to_string };
             let names = Vec::from_iter(objects.iter().map(name));

@@ -8,6 +8,8 @@
 //! A *live* watcher gets its changes from its buffer. The others read the stored history until they have caught up, and then
 //! [go live](Hub::go_live). So the hub may drop changes at any time: each batch names the revision that it follows, and after
 //! a gap all watchers return to the history.
+//!
+//! Each `has_bug` is a deliberate defect that the simulator activates, to test that it detects it. Read it as `false`.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -224,6 +226,7 @@ impl<S: Signal> Hub<S> {
         let bytes = changes.bytes();
         let bytes_max = self.options.buffer_bytes_max;
         // Such a revision would overflow every buffer. If the watchers can share one copy, it counts as half a buffer.
+        // The list of ranges is empty because this copy has the changes of several watchers, and not those of certain ranges.
         if bytes > bytes_max && lock(&self.large_revisions).share(&mut changes, bytes, &[]) {
             return Delivery { changes, bytes: bytes_max / 2, is_large: true };
         }

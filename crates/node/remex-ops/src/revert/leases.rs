@@ -24,6 +24,7 @@ pub(super) enum Warning {
     KeepsLease,
     GetsLease,
     DeletesLeased,
+    /// Unrelated to leases: the plan adds it for each key that a revert to a backup deletes.
     NotInBackup,
 }
 
@@ -96,6 +97,7 @@ impl Leases {
         change: &ChangedKey,
         is_single: bool,
     ) -> Result<Decision, Error> {
+        // A revert compares from the present to the earlier state, so `old` is the current record.
         let ChangedKey { key, old: current, new: earlier } = change;
         // Restoring such a key would give a lock to a process that has released it, and deleting one would take it away.
         if current.iter().chain(earlier).any(|record| is_lock(key, record.lease)) {
@@ -161,7 +163,7 @@ impl Leases {
         if let Some(state) = self.states.get(&lease) {
             return Ok(*state);
         }
-        // The keys of the lease are not needed.
+        // The keys of the lease are not needed. A stale read suffices, because the plan begins with a linearizable one.
         let read = ReadLeases::One { lease, after: None, limit: 0 };
         let state = match call.leases(read, Consistency::Stale).await {
             Ok(page) if page.leases.is_empty() => State::Ended,

@@ -33,7 +33,7 @@ impl<'a> Access<'a> {
         if !accounts.is_enabled {
             return Self::All;
         }
-        // etcd refuses a token from before the last change of its users and roles.
+        // etcd refuses a token from before the last change of its users and roles. Their revision begins at 1.
         if sender.revision < accounts.revision.unwrap_or(1) {
             return Self::Only(Vec::new());
         }

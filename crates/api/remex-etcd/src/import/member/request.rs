@@ -28,7 +28,7 @@ struct OldRequest {
 pub(super) struct Request {
     #[prost(message, optional, tag = 100)]
     pub(super) sender: Option<Sender>,
-    /// `None` for a change of users or roles, and for requests of later releases.
+    /// `None` for a change of users or roles other than `EnableUsers`, and for requests of later releases.
     #[prost(
         oneof = "Action",
         tags = "4, 5, 6, 7, 8, 9, 10, 11, 1000, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1301, 1302"
@@ -52,6 +52,7 @@ pub(super) enum Action {
     Revoke(LeaseId),
     #[prost(message, tag = 10)]
     Alarm(AlarmRequest),
+    /// etcd 3.4 applies this entry without storing its index. The replay skips it if the database has it, and stops otherwise.
     #[prost(message, tag = 1000)]
     EnableUsers(Empty),
     // The other actions change nothing that Remex adopts.
@@ -85,6 +86,7 @@ impl Request {
             return Ok(None);
         }
         // An entry does not say to which API it belongs, but only the old one has a method.
+        // The new format reserves that tag for a nested request of the API v2, so a request of the API v3 never has it.
         let old_request: OldRequest = decode(&entry.data)?;
         if old_request.method.is_some() {
             return Ok(None);

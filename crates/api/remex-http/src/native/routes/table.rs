@@ -94,6 +94,7 @@ pub(super) static ROUTES: &[Row] = &[
     .route(Keys)
     .computing()
     .listed("?key=", "how a key or a prefix differs between from= and to="),
+    // A revert, a copy and a move need the permission to write only for the keys that change, so their rows have `Read`.
     row!("/v1/revert", POST(revert_keys, revert::execute, Read, Fields))
         .route(Transaction)
         .computing()
@@ -261,6 +262,7 @@ pub(super) static ROUTES: &[Row] = &[
     row!("/v1/auth/status", GET(get_auth_status, auth::status, User)),
     row!("/v1/auth/enable", POST(enable_auth, auth::enable, Root)),
     row!("/v1/auth/disable", POST(disable_auth, auth::disable, Root)),
+    // The handler checks the token itself: its hash must be in the recovery file in the data directory of the node.
     row!("/v1/auth/recover", POST(recover_root, auth::recover, Anyone)),
     row!("/v1/auth/login", POST(login, auth::login, Anyone))
         .login()

@@ -73,6 +73,7 @@ impl Finder<'_> {
         let containers =
             Vec::from_iter(items(&pod["initContainers"]).chain(items(&pod["containers"])));
         for container in &containers {
+            // A container reads its variables only when it starts, so `is_read_once` is true.
             for variable in items(&container["env"]) {
                 self.reads("configmaps", &variable["valueFrom"]["configMapKeyRef"], true);
                 self.reads("secrets", &variable["valueFrom"]["secretKeyRef"], true);

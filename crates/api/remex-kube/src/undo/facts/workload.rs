@@ -95,12 +95,13 @@ impl Workload {
     }
 }
 
+/// Returns why the controller has not finished its work, or `None` if it has.
 fn describe_pending(version: &Version, json: &Value, desired: u64) -> Option<String> {
     let status = &json["status"];
     if version.role() == Role::Job {
         return (version.outcome == Some(Outcome::Failed)).then(|| "it has failed".to_owned());
     }
-    // Until then, all numbers in the status describe the state before the undo.
+    // Until the controller has seen the newest generation, all numbers in the status describe the state before the undo.
     if status["observedGeneration"].as_u64() < json["metadata"]["generation"].as_u64() {
         return Some("its controller has not seen the change".to_owned());
     }
@@ -119,6 +120,7 @@ fn describe_pending(version: &Version, json: &Value, desired: u64) -> Option<Str
         Role::DaemonSet => count("updatedNumberScheduled"),
         _ => count("updatedReplicas"),
     };
+    // `replicas` also counts the Pods of the old template, so a larger number means that some of them remain.
     let is_complete = updated >= desired && count("replicas") <= desired;
     (!is_complete).then(|| "the rollout is not complete".to_owned())
 }

@@ -2,6 +2,9 @@
 //!
 //! Where Kubernetes or Helm records that an object belongs to another one, the undo restores it. Where only a name or a label
 //! suggests that, the undo names the object, because the user may have deleted it on purpose.
+//!
+//! An object does not name its dependents. So the candidates come from a *survey* of the objects that have changed since the
+//! earlier moment. It has a *sketch* of each: its owners, its references, its release and a few labels.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,11 +18,12 @@ use crate::undo::warnings::Warning;
 use crate::{ObjectId, Release};
 
 impl Planner<'_> {
+    /// Takes the survey at the first call. Later calls return the same one, even if the plan has gained namespaces since.
     pub(super) async fn survey(&mut self) -> Result<Arc<Survey>, Error> {
         if let Some(survey) = &self.survey {
             return Ok(Arc::clone(survey));
         }
-        // A dependent is in the namespace of its owner.
+        // The survey covers Pods and similar objects only in these namespaces. A dependent is in the namespace of its owner.
         let mut namespaces =
             BTreeSet::from_iter(self.changes.keys().filter_map(|id| id.namespace.clone()));
         namespaces.extend(
@@ -40,8 +44,10 @@ impl Planner<'_> {
         let selection = &self.goal.selection;
         let mut releases = BTreeSet::new();
         for change in self.changes.values() {
-            // `undo secrets` also selects the records, but that is no request for the whole release.
+            // `undo secrets` also selects the records, but that is no request for the whole release. So a record counts only if
+            // the undo has added it for a reason, or if the user has named no kind, as in the undo of a namespace.
             let is_wanted = change.reason.is_some() || selection.parts.is_empty();
+            // A selection by labels or by a release is never extended here. The latter has the objects of its release already.
             if is_wanted && !selection.depends_on_content() {
                 releases.extend(Release::of_record(&change.id));
             }
@@ -144,8 +150,9 @@ struct Ties<'a> {
     /// The objects that the restored ones refer to.
     targets: BTreeSet<&'a ObjectId>,
     releases: BTreeSet<&'a Release>,
+    /// The values of the label `app.kubernetes.io/instance`, which marks the parts of one application.
     instances: BTreeSet<String>,
-    /// The restored objects that have Pods, by their namespaces.
+    /// The restored workloads and custom resources, by their namespaces.
     workloads: BTreeMap<&'a str, Vec<&'a Version>>,
 }
 

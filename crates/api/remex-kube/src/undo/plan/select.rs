@@ -1,4 +1,7 @@
 //! Finds the objects that the user has selected, at the earlier moment or now.
+//!
+//! With `goal.entry`, the user takes back one entry of `remex kube log`, or one operation of Helm, and later changes must stay.
+//! Its objects come from the history and not from the user, so they cannot be mistyped and need not exist at either moment.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -46,7 +49,8 @@ impl Planner<'_> {
         }
         let is_empty = selected.objects.is_empty() && selected.unknown.is_empty();
         if is_empty && self.goal.entry.is_none() && !self.has_selected_release().await? {
-            // A mistyped namespace has a better message, with a suggestion. That of a backup can be older than the history.
+            // A mistyped namespace has a better message, with a suggestion. The check is not for a backup, whose namespace may
+            // have been deleted before the history of the store begins.
             if let Source::Store(call) = self.earlier.source {
                 selection.check_namespace(call).await?;
             }
@@ -67,7 +71,8 @@ impl Planner<'_> {
         if let Some(container) = self.earlier.rewind(selection).await? {
             self.warnings.add(Warning::Rewound, &container);
         }
-        // A deletion in the foreground removes the dependents first, and the log has the end of the deletion as an entry too.
+        // The same holds for a single object, because a deletion in the foreground removes its dependents first. The user gets
+        // such a moment by choosing the end of the deletion, which `remex kube log` also shows as an entry.
         if let Some(id) = selection.object() {
             self.earlier.rewind_to(&id).await?;
         }
@@ -76,6 +81,7 @@ impl Planner<'_> {
 
     /// Returns the versions of the changed objects that belong to a release, or that are encrypted and might.
     async fn find_in_release(&mut self, release: &Release) -> Result<Vec<Arc<Version>>, Error> {
+        // The survey has a sketch, which is a short summary, of the objects that have changed since the earlier moment.
         let survey = self.survey().await?;
         if survey.is_incomplete {
             let detail = "the objects of a release can be anywhere, so the undo must be allowed to read all keys of Kubernetes";
@@ -132,6 +138,7 @@ impl Planner<'_> {
         let earlier = self.earlier.get(container).await?;
         let (Some(earlier), Some(current)) = (&earlier, self.current.get_alive(container).await?)
         else {
+            // The undo restores or deletes the container, so the contents of both moments count.
             let mut contents = self.current.contents(container).await?;
             // What a user has put into it since is no part of the entry that has created it.
             if earlier.is_none() && self.goal.entry.is_some() {

@@ -140,6 +140,7 @@ async fn find_belongings(
     let mut namespaces =
         BTreeSet::from_iter(selected.iter().filter_map(|version| version.id.namespace.clone()));
     namespaces.extend(releases.iter().filter_map(|release| release.namespace.clone()));
+    // The survey has a sketch of the objects in the backup: a short summary with their owners and their release.
     let survey = Survey::take(reader, reader.at, &namespaces).await?;
 
     let is_included = |release: &Release| releases.iter().any(|wanted| wanted.includes(release));

@@ -30,7 +30,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(20);
 /// By default, the garbage collector sends 40 requests per second, and needs one or two for a dependent.
 const COLLECTOR_MS_PER_DEPENDENT: u64 = 35;
 
-/// When an object is written.
+/// When an object is written. In a comparison, the wave counts first.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Place {
     wave: usize,

@@ -17,6 +17,8 @@ pub(super) fn of_change(change: &Change) -> Option<Value> {
     {
         value.bytes = updated.into();
     }
+    // A claim or a Secret returns before its owners, whose controllers would create a new one in its place. The garbage collector
+    // would delete it for its missing owners, so it is written without them, and gets them at the end from `with_owners`.
     if change.precedes_owners()
         && let Some(bytes) = without_owners(&value.bytes)
     {
@@ -60,7 +62,7 @@ fn without_owners(stored: &[u8]) -> Option<Vec<u8>> {
     Some(draft.to_bytes())
 }
 
-/// Returns `current` with the owners of `earlier`.
+/// Returns `current` with the owners of `earlier`. `None` if one of them is not readable, or if their encodings differ.
 pub(super) fn with_owners(current: &Version, earlier: &Version) -> Option<Value> {
     let mut draft = Draft::open(current.bytes())?;
     let earlier = Draft::open(earlier.bytes())?;

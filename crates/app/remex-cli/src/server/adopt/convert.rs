@@ -194,6 +194,7 @@ impl Converter {
         self.conversion.apply(&copy_step(revision, Vec::new()))?;
         let mut after = None;
         loop {
+            // The page has the keys without their values.
             let page = self.conversion.keys_after(after, true)?;
             let Some(last) = page.last() else { return Ok(()) };
             after = Some(last.key.clone());

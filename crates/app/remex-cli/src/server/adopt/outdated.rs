@@ -96,14 +96,15 @@ impl Adoption {
         }
 
         // The content is the adopted one, so the files were copied, or the same snapshot was restored again. Only a
-        // restore has a log that ends in the term 1, and it gives the database a new time. The operator deletes the
-        // recorded time to confirm a copy.
+        // restore has a log that ends in the term 1, because the first election of etcd raises the term. A restore also gives
+        // the database a new time. The operator deletes the recorded time to confirm a copy.
         let (last_term, _) = origin.offer.last;
         let may_be_restore = last_term == Term(1) && !is_same_time && !compared_time.is_empty();
         if !may_be_restore {
             return Ok(());
         }
         // `cp` onto the existing database keeps its inode, so only the files of Remex can show a copy.
+        // A copy of the whole directory replaces them too. If they are still the same files, this may be a restore.
         if is_same_folder {
             return Err(self.changed(&format!(
                 "if you have only copied the files, and not restored the same snapshot again, \
@@ -228,6 +229,7 @@ impl Adoption {
 /// Returns `None` for the guard of release 0.4, and for an incomplete one.
 fn fingerprint_in(guard: &str) -> Option<&str> {
     let fingerprint = guard.strip_prefix(GUARD_TEXT)?;
+    // Every fingerprint ends with a line break, so a text without one was not written completely.
     if !fingerprint.ends_with('\n') {
         return None;
     }

@@ -108,6 +108,7 @@ pub struct Founding {
 
 impl Founding {
     /// Returns the cluster that this member would create, without asking the others. They keep their stored names.
+    /// A trial before the swap uses it to complete and check a conversion.
     pub fn rehearse(origin: &Origin, config: &Config) -> Result<Self, OpenError> {
         let own = Member { id: origin.id, name: config.node_name(), ..Member::default() };
         let offers = Offers::from([(origin.id, Participant { member: own, offer: origin.offer })]);
@@ -130,6 +131,7 @@ pub struct Adopter {
 
 impl Adopter {
     /// Locks the unfinished data directory of `config`, and begins to respond to the other members.
+    /// `config.data_dir` is the temporary name of the directory, and `finish` gets the final one.
     pub fn open(
         config: &Config,
         origin: Origin,
@@ -193,6 +195,7 @@ impl Adopter {
                 Ok((_, PeerResponse::Adopted(incarnation))) => {
                     return Ok(Decision::Join(incarnation));
                 }
+                // A running node responds with this code if its membership lacks this node, or has this voter with another incarnation.
                 Ok((remote, PeerResponse::Error(error))) if error.code == ErrorCode::Conflict => {
                     return Ok(Decision::Excluded(remote.node.name));
                 }
@@ -264,6 +267,7 @@ impl Adopter {
         if !self.identity.has_log {
             self.directory.remove_engine()?;
         }
+        // As for a node that joins, the list is empty: the membership comes from the converted state or from a snapshot.
         let phase = Phase::Member { cluster: self.origin.cluster, initial_members: Vec::new() };
         self.directory.write_identity(&Identity { phase, ..self.identity })?;
         // At its first start, the node finds its own address in this file.

@@ -67,7 +67,9 @@ impl Driver {
         // The result of a log write on this thread, which the next turn gets. The replay may have requested a write.
         let mut log_done = self.outputs.log.run()?;
         loop {
+            // The latest time for the next turn, usually the next tick of the Raft clock.
             let due = self.started + self.replica.wake_at();
+            // The replica is blocked while its changes in memory exceed their limit. The inbox then passes only urgent inputs.
             let is_blocked = self.replica.is_blocked();
             // A finished write may commit entries, so the driver does not wait for other inputs then.
             let deadline = if log_done.is_some() { Instant::now() } else { due };
@@ -89,6 +91,7 @@ impl Driver {
             self.replica.turn(clocks, &mut inputs, &mut self.outputs)?;
             // The log write comes last because it can block. All messages to other members are already sent.
             log_done = self.outputs.log.run()?;
+            // Values that are expensive to compute are published only in a turn that was due.
             self.outputs.publish_progress(&self.replica, now, now >= due);
             if is_last_turn {
                 return Ok(Step::Stop);

@@ -94,7 +94,8 @@ pub(super) async fn find_affected(
     let deleted = BTreeSet::from_iter(deletes.map(|change| &change.id));
     let mut affected = Affected::default();
     for (namespace, changes) in by_namespace {
-        let written = changes.iter().map(Change::version).filter(|version| is_watched(version));
+        let written =
+            changes.iter().map(Change::version).filter(|version| should_become_ready(version));
         affected.workloads.extend(written.map(|version| version.id.clone()));
         let running = match Running::read(call, registry, namespace, at).await {
             Ok(running) => running,
@@ -123,7 +124,7 @@ pub(super) async fn find_affected(
 
 /// Returns whether an object should become ready, so that its readiness shows whether the undo has worked. A derived object,
 /// such as the ReplicaSet of a Deployment, is ready when its owner is.
-fn is_watched(version: &Version) -> bool {
+fn should_become_ready(version: &Version) -> bool {
     match version.role() {
         _ if version.is_derived() || version.outcome.is_some() || version.is_deleting => false,
         Role::Pod => true,
@@ -154,7 +155,7 @@ impl Running {
         for resource in workload::resources() {
             let range = registry.range_of(&resource, Some(namespace));
             let all = source.decode_all(registry, range, at, Version::decode).await?;
-            workloads.extend(all.into_iter().filter(is_watched));
+            workloads.extend(all.into_iter().filter(should_become_ready));
         }
         Ok(Self { pods, workloads })
     }
@@ -202,7 +203,7 @@ impl Running {
         }
         let mut pods = match change.role() {
             Role::Pod => Vec::from_iter(self.pods.iter().filter(|pod| pod.version.id == change.id)),
-            Role::Claim => self.users_of(&change.id, false),
+            Role::Claim => self.users_of(&change.id),
             role if role.is_workload() => {
                 let workload = change.current.as_ref()?;
                 Vec::from_iter(self.pods.iter().filter(|pod| pod.belongs_to(workload)))
@@ -230,12 +231,15 @@ impl Running {
     ) -> Option<(Cause, Vec<&Pod>)> {
         // A kubelet that has cached an immutable object gives it to every Pod, even to one that starts later.
         if change.current.as_ref().is_some_and(|current| current.is_immutable) {
-            return Some((Cause::ImmutableObject, self.users_of(&change.id, false)));
+            return Some((Cause::ImmutableObject, self.users_of(&change.id)));
         }
         // A kubelet updates the mounted folders of a mutable object, so only Pods with a variable or a single file of it count.
         // If the undo writes an immutable object, all Pods that use it count.
         let is_immutable = change.version().is_immutable;
-        let mut pods = self.users_of(&change.id, !is_immutable);
+        let mut pods = self.users_of(&change.id);
+        if !is_immutable {
+            pods.retain(|pod| reads_once(pod, &change.id));
+        }
         // A Pod that was not written since the good moment has not started a container since, so it has the good value.
         pods.retain(|pod| {
             pod.has_started && history_since.is_none_or(|to| pod.version.record.mod_revision > to)
@@ -298,16 +302,17 @@ impl Running {
         Some(steps.join(" && "))
     }
 
-    /// Returns the Pods that refer to an object. With `only_if_read_once`, only those that read it just when a container starts.
-    fn users_of(&self, id: &ObjectId, only_if_read_once: bool) -> Vec<&Pod> {
-        let is_user = |pod: &&Pod| {
-            let mut references = pod.version.references.iter();
-            references.any(|reference| {
-                reference.target == *id && (reference.is_read_once || !only_if_read_once)
-            })
-        };
+    /// Returns the Pods that refer to an object.
+    fn users_of(&self, id: &ObjectId) -> Vec<&Pod> {
+        let is_user =
+            |pod: &&Pod| pod.version.references.iter().any(|reference| reference.target == *id);
         self.pods.iter().filter(is_user).collect()
     }
+}
+
+/// Returns whether a Pod reads a ConfigMap or a Secret only when a container starts.
+fn reads_once(pod: &Pod, id: &ObjectId) -> bool {
+    pod.version.references.iter().any(|reference| reference.target == *id && reference.is_read_once)
 }
 
 /// A workload that exists, and gets another template for its Pods.

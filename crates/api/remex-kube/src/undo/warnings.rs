@@ -159,15 +159,26 @@ impl Warning {
         fixed.to_owned()
     }
 
-    /// Returns how many objects the sentence names. One example is enough for a consequence that the user only has to know.
-    fn named_max(&self) -> usize {
-        // No `Lacks` sorts before the one with the empty name, so this covers that variant and all later ones.
-        let needs_action = *self >= Self::Lacks(String::new());
-        let risks_data = matches!(
+    /// Returns whether the user must act on each object, or may lose its data. The sentence then names the objects with
+    /// their namespaces. For a consequence that the user only has to know, one example is enough.
+    fn names_all_objects(&self) -> bool {
+        !matches!(
             self,
-            Self::ErasedVolume | Self::Job | Self::MayRepeatRun | Self::UnrecordedVersion
-        );
-        if needs_action || risks_data { NAMED_MAX } else { 1 }
+            Self::Rewound
+                | Self::ChangedSince
+                | Self::Orphan
+                | Self::DeletesContainer
+                | Self::DropsStoredVersion
+                | Self::SkipsFinalizers
+                | Self::CancelsDeletion
+                | Self::Volume
+                | Self::LoadBalancer
+                | Self::Finalized
+                | Self::Pod
+                | Self::StoppingPod
+                | Self::Unreadable
+                | Self::UnseenParts
+        )
     }
 
     fn of_change(change: &Change) -> Vec<Self> {
@@ -231,12 +242,12 @@ impl Warnings {
     pub(super) fn describe(&self) -> Vec<String> {
         let mut sentences = Vec::new();
         for (warning, objects) in self.objects.iter().take(SENTENCES_MAX) {
-            // A single example needs no namespace. The objects of the longer lists get one, because they may be missing from the
-            // list of changes, and can then be in any namespace.
-            let name =
-                if warning.named_max() > 1 { ObjectId::describe } else { ObjectId::to_string };
-            let names = Vec::from_iter(objects.iter().map(name));
-            sentences.push(format!("{}: {}", list(&names, warning.named_max()), warning.text()));
+            let subject = if warning.names_all_objects() {
+                list(&Vec::from_iter(objects.iter().map(ObjectId::describe)), NAMED_MAX)
+            } else {
+                list(&Vec::from_iter(objects.iter().map(ObjectId::to_string)), 1)
+            };
+            sentences.push(format!("{subject}: {}", warning.text()));
         }
         if self.objects.len() > SENTENCES_MAX {
             sentences.push(format!("and {} more warnings", self.objects.len() - SENTENCES_MAX));

@@ -42,13 +42,16 @@ impl Planner<'_> {
     /// Helm believes its records. So if the undo changes which version they show, all objects of the release must follow.
     async fn add_releases(&mut self) -> Result<(), Error> {
         let selection = &self.goal.selection;
+        // With labels or a release, the user has already said exactly which objects belong together.
+        if selection.depends_on_content() {
+            return Ok(());
+        }
         let mut releases = BTreeSet::new();
         for change in self.changes.values() {
-            // `undo secrets` also selects the records, but that is no request for the whole release. So a record counts only if
-            // the undo has added it for a reason, or if the user has named no kind, as in the undo of a namespace.
-            let is_wanted = change.reason.is_some() || selection.parts.is_empty();
-            // A selection by labels or by a release is never extended here. The latter has the objects of its release already.
-            if is_wanted && !selection.depends_on_content() {
+            // Only the undo of a whole namespace is a request for its releases. `undo secrets` selects the records by accident.
+            let is_in_selected_namespace = selection.parts.is_empty();
+            let is_in_restored_namespace = change.reason.is_some();
+            if is_in_selected_namespace || is_in_restored_namespace {
                 releases.extend(Release::of_record(&change.id));
             }
         }

@@ -71,7 +71,7 @@ pub(in crate::undo) struct Survey {
 impl Survey {
     /// Sketches the objects that differ between the moment of `earlier` and `current`. Of a backup, it sketches all objects.
     ///
-    /// Most changes in a cluster are those of Pods and similar objects. They are sketched only in `namespaces`.
+    /// Most changes in a cluster are those of Pods, so these are sketched only in `namespaces`.
     pub(in crate::undo) async fn take(
         earlier: &Reader<'_>,
         current: Revision,
@@ -130,7 +130,7 @@ impl Survey {
         page.retain(|stored| match Role::of(&stored.id.resource) {
             // These follow their Service, or are never undone.
             Role::Transient | Role::Endpoints | Role::EndpointSlice | Role::IpAddress => false,
-            role if role.is_usually_derived() => {
+            Role::Pod => {
                 stored.id.namespace.as_ref().is_some_and(|namespace| namespaces.contains(namespace))
             }
             _ => true,

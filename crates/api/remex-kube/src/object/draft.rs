@@ -26,6 +26,7 @@ pub(crate) struct Draft<'a> {
     encoding: Encoding<'a>,
 }
 
+/// In protobuf, an envelope wraps the object and names its API version and kind. The schema lists the known fields of that kind.
 #[derive(Clone, Debug)]
 enum Encoding<'a> {
     Json,
@@ -47,6 +48,7 @@ impl<'a> Draft<'a> {
         let names = Fields::parse(envelope.get_bytes(ENVELOPE_TYPE)).ok()?;
         let api_version = str::from_utf8(names.get_bytes(1)).ok()?;
         let kind = str::from_utf8(names.get_bytes(2)).ok()?;
+        // Of an unknown kind, only the metadata gets names. The other fields are kept under their numbers.
         let schema = schema::find_kind(api_version, kind).unwrap_or(&[schema::METADATA]);
         let tree = split_message(envelope.get_bytes(ENVELOPE_OBJECT), schema)?;
         let draft = Self { tree, encoding: Encoding::Protobuf { envelope, schema } };
@@ -231,6 +233,7 @@ fn join_message(tree: &Tree, schema: &[Field]) -> Vec<u8> {
     by_number.into_values().flatten().collect()
 }
 
+/// Encodes one field of a message. Protobuf stores a map as a repeated field of entries, each with a key and a value.
 fn join_field(number: u64, member: &Tree, layout: &Layout) -> Vec<u8> {
     let (Shape::Map, Tree::Map(entries)) = (layout.shape, member) else {
         return join_value(number, member, layout.message);

@@ -18,6 +18,7 @@ impl Tree {
         Self::Map(BTreeMap::new())
     }
 
+    /// Returns the field to which the names in `path` lead, through maps only.
     pub(crate) fn get(&self, path: &[&str]) -> Option<&Self> {
         let Some((name, rest)) = path.split_first() else { return Some(self) };
         let Self::Map(members) = self else { return None };
@@ -59,6 +60,8 @@ impl Tree {
 }
 
 /// One field in the three versions of an object. `None` stands for an absent field.
+///
+/// `before` and `after` enclose the change that is taken back, and `current` also has the later changes.
 #[derive(Clone, Copy)]
 struct Sides<'a> {
     current: Option<&'a Tree>,
@@ -79,13 +82,14 @@ impl<'a> Sides<'a> {
         if self.current == self.after {
             return Ok(self.before.cloned());
         }
-        // Both have, but perhaps in different parts of it.
+        // The change and a later one have both touched it, but perhaps in different parts.
         if self.present().all(|side| matches!(side, Tree::Map(_))) {
             return self.revert_map();
         }
         if self.present().all(|side| matches!(side, Tree::List(_))) {
             return self.revert_list();
         }
+        // The conflict is in this field itself, so the path is empty. Each caller puts its own step in front.
         Err(String::new())
     }
 
@@ -117,6 +121,7 @@ impl<'a> Sides<'a> {
         Ok(Some(map))
     }
 
+    /// Matches the items of the three lists by their names if all have one of their own, and otherwise by their positions.
     fn revert_list(self) -> Reverted {
         let by_name = [self.current, self.after, self.before].map(index_by_name);
         let [Some(current), Some(after), Some(before)] = by_name else {

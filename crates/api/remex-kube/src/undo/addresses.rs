@@ -16,6 +16,7 @@ use super::{Change, LeftOut};
 use crate::object::{Draft, Tree};
 use crate::{ObjectId, Registry, Resource};
 
+/// The keys of the `RangeAllocation` objects, below the prefix of the API server.
 const PORT_BITMAPS: &[&str] = &["ranges/servicenodeports"];
 const IP_BITMAPS: &[&str] = &["ranges/serviceips", "ranges/secondaryserviceips"];
 /// Kubernetes allows no larger bitmap.
@@ -100,6 +101,7 @@ struct Move {
     is_taken: bool,
 }
 
+/// Compares the addresses that a Service has now with those that it will have. Other kinds have no addresses.
 fn moves(change: &Change) -> Vec<Move> {
     let none = BTreeSet::new();
     let old = change.current.as_ref().map_or(&none, |service| &service.addresses);
@@ -113,7 +115,7 @@ pub(super) async fn conflicts(
     current: &mut Reader<'_>,
     changes: &[Change],
 ) -> Result<Vec<LeftOut>, Error> {
-    // Only then must the caller be allowed to read the other Services.
+    // The caller needs the permission to read the other Services only if a change takes an address.
     if !changes.iter().flat_map(moves).any(|moved| moved.is_taken) {
         return Ok(Vec::new());
     }
@@ -127,7 +129,7 @@ pub(super) async fn conflicts(
         let mut reasons = Vec::new();
         for Move { address, .. } in moves(change).into_iter().filter(|moved| moved.is_taken) {
             let mut holder = holders.get(&address).cloned();
-            // The API server reserves an address before it stores its Service.
+            // The API server reserves an address before it stores its Service. The `binding` of an `IPAddress` names that Service.
             if holder.is_none()
                 && let Some(id) = address.object()
             {

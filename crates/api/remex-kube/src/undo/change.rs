@@ -46,7 +46,8 @@ pub struct Change {
     pub(super) owners: Vec<ObjectId>,
     /// The objects that the undo restores too, and that must exist before this one starts its Pods.
     pub(super) uses: Vec<ObjectId>,
-    /// The claim of a volume, or the Service of an address. It is written first, because this object is released without it.
+    /// The object for which this one exists: the claim of a volume, or the Service of an `IPAddress` or of hand-written Endpoints.
+    /// The holder is written first, because Kubernetes releases this object without it.
     pub(super) holder: Option<ObjectId>,
     /// Whether this is a Pod that its kubelet is stopping. It can return only after it has gone.
     pub(super) is_stopping: bool,
@@ -95,6 +96,7 @@ impl Change {
         self.earlier.as_ref().or(self.current.as_ref()).expect("one side of a change exists")
     }
 
+    /// Returns the kind of the object, as far as an undo has special rules for it.
     pub(super) fn role(&self) -> Role {
         Role::of(&self.id.resource)
     }

@@ -6,6 +6,9 @@
 //! - An operation of Helm is taken back as a whole, because Helm's records must agree with the objects.
 //! - `kubectl delete -f` may have deleted a claim just before its StatefulSet. The planner gets these earlier deletions, and
 //!   restores those that the object needs.
+//!
+//! An *entry* is a revision in the output of `remex kube log`. The *goal* is the input of the planner: the selected objects and the
+//! earlier revision. A *record* of Helm is the Secret or ConfigMap in which Helm stores one version of a release.
 
 use std::collections::BTreeMap;
 
@@ -69,6 +72,7 @@ pub(super) async fn find_goal(
     let old = reader.read(first, goal.to).await?;
     let new = reader.read(first, revision).await?;
 
+    // If Helm has made the change, the goal is its whole operation on the release.
     if let Some(release) = old.iter().chain(&new).find_map(|version| version.release.clone())
         && let Some(operation) = Box::pin(find_operation(&mut reader, &release, revision)).await?
     {
@@ -81,6 +85,7 @@ pub(super) async fn find_goal(
     if let (Some(old), Some(new)) = (&old, &new) {
         goal.options.keeps_deleting |= old.is_deleting && !new.is_deleting;
     }
+    // The entry is a deletion, so the same command may have deleted other objects just before.
     if new.is_none_or(|version| version.is_deleting)
         && let Some(time_ms) = changes.first().and_then(|change| change.time_ms)
     {
@@ -207,7 +212,7 @@ async fn find_next_change(
     Ok(next)
 }
 
-/// Helm numbers its versions, so it cannot lose one in the middle.
+/// Fails if the release has gained a record since the revision `end`. Helm numbers its versions, so it cannot lose one in the middle.
 async fn refuse_later_operation(
     reader: &mut Reader<'_>,
     release: &Release,

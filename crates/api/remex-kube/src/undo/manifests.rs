@@ -25,6 +25,7 @@ const ANNOTATIONS_BYTES_MAX: usize = 256 << 10;
 /// Maximum number of sentences about deletions.
 const DELETIONS_MAX: usize = 100;
 
+/// The fields and the annotations that Kubernetes or `kubectl` sets, and that a manifest therefore omits.
 const ASSIGNED_METADATA: [&str; 8] = [
     "uid",
     "resourceVersion",
@@ -64,6 +65,7 @@ impl Plan {
     /// # Errors
     /// [`ErrorCode::RequestTooLarge`] if the YAML is too large. See also [`Call::get`].
     pub async fn manifests(&self, call: &Call, shows_secrets: bool) -> Result<Manifests, Error> {
+        // The `attachments` of a claim are its volume.
         let mut changes = self.changes.clone();
         // A released volume still names the UID of its old claim, so it needs a manifest although it has not changed.
         let call = call.clone().with_follow_up(true);
@@ -89,6 +91,7 @@ fn write_manifests(mut changes: Vec<Change>, shows_secrets: bool) -> Result<Mani
     changes.retain(is_made_by_a_user);
     // `kubectl` and a controller would both try to create such an object, so it comes last, when it already exists.
     changes.sort_by_key(|change| (is_created_by_controller(change), rank(change.role())));
+    // The volume of a claim that `kubectl` creates must forget the UID of the old claim, so that the new one can bind it.
     let new_claims =
         changes.iter().filter(|change| change.role() == Role::Claim && change.current.is_none());
     let rebound = BTreeSet::from_iter(new_claims.flat_map(|claim| claim.version().attachments()));
@@ -168,23 +171,27 @@ fn adapt_to_current(manifest: &mut Value, change: &Change) -> Vec<Warning> {
 /// Returns false for the objects that Kubernetes or an operator makes from others.
 fn is_made_by_a_user(change: &Change) -> bool {
     let version = change.version();
+    // `change.owners` are the owners that the undo restores too. Claims and Secrets precede them, because they hold data.
     let follows_owner =
         version.controller().is_some() && !change.owners.is_empty() && !change.precedes_owners();
     match change.role() {
         Role::IpAddress => false,
         Role::ServiceAccount if is_created_by_controller(change) => has_settings(&version.json()),
-        // Only a Service without a selector holds its Endpoints.
+        // Restored Endpoints have a `holder` only if their Service has no selector, so that no controller would write them.
         Role::Endpoints if change.action() == Action::Restore => change.holder.is_some(),
+        // A built-in controller makes a derived object from its owner, and Kubernetes keeps a maintained one up to date.
         _ => !version.is_derived() && !follows_owner && !automatic::is_maintained(&change.id),
     }
 }
 
+/// Returns whether this is a deleted service account that Kubernetes creates again by itself, such as `default`.
 fn is_created_by_controller(change: &Change) -> bool {
     change.role() == Role::ServiceAccount
         && change.current.is_none()
         && change.version().is_automatic
 }
 
+/// Returns whether a service account has a field that a user may have added.
 fn has_settings(account: &Value) -> bool {
     let settings = [
         "/imagePullSecrets",
@@ -217,6 +224,7 @@ fn find_obstacle(change: &Change, shows_secrets: bool) -> Option<&'static str> {
             "its values would be visible; write to a file or a pipe, or add --show-secrets",
         );
     }
+    // Only a finished Job or Pod has an outcome.
     if change.current.is_none() && change.version().outcome.is_some() {
         return Some("it has finished, and would run again");
     }

@@ -12,6 +12,21 @@
 //! - An *entry* is a revision in the output of `remex kube log`, and has nothing to do with the Raft log.
 //! - A *derived* object is one that a built-in controller makes from its owner, such as the ReplicaSet of a Deployment.
 //! - A *record* of Helm is the Secret or ConfigMap in which Helm stores one version of a release.
+//! - An *automatic* object is one that Kubernetes creates again after a deletion, such as the service account `default`.
+//! - A *definition* is a CustomResourceDefinition, a *claim* a PersistentVolumeClaim, and a *volume* a PersistentVolume.
+//! - A *container* is a namespace or a definition, and its *contents* can exist only while it does. Where the text is about
+//!   Pods, the word has its usual meaning.
+//! - A *version* is a stored object at one moment. A name such as `v1beta1` is an API version.
+//! - The *binding* of a version is the node of a Pod, the volume of a claim, the claim of a volume, or the Service of an address.
+//!   `Role::Binding` is something else: a RoleBinding or a ClusterRoleBinding.
+//! - An *attachment* exists only for its *holder*, but does not name it as an owner: the volume of a claim, and the `IPAddress`
+//!   or the hand-written Endpoints of a Service.
+//! - The *needs* of an object are its containers, attachments and owners, and the objects that it uses.
+//! - A *survey* reads the objects that have changed since the earlier moment, and keeps a *sketch* of each: its ties to others.
+//! - The *goal* is the resolved request: the selection, the earlier revision and the options.
+//! - A *round* is one attempt of the planner to build the plan. A *wave* is a group of writes without a pause between them.
+//! - The *reason* of a change tells why the undo adds an object that the user has not selected. That of an object that is
+//!   *left out* tells why it is not written.
 //!
 //! Invariants:
 //! - The changes depend only on the request and two revisions. So every node computes the changes that a preview has shown, and
@@ -269,6 +284,8 @@ impl Plan {
     }
 
     /// Returns whether the undo of this plan needs [`Options::keeps_deleting`].
+    ///
+    /// That is so if this plan removes a `deletionTimestamp`, which the object must then get back.
     pub fn cancels_deletions(&self) -> bool {
         self.changes.iter().any(Change::cancels_deletion)
     }
@@ -281,6 +298,7 @@ impl Plan {
     }
 }
 
+/// Refuses a selection that has no restriction at all, or that names events or leases.
 fn check_selection(selection: &Selection) -> Result<(), Error> {
     let refuse = |detail| {
         Error::new(ErrorCode::BadRequest, detail).hint("to find the objects: remex kube log")

@@ -66,6 +66,7 @@ impl Cause {
     }
 }
 
+/// The workloads whose readiness is worth watching, and the Pods to restart with the warnings that name them.
 #[derive(Default)]
 pub(super) struct Affected {
     pub(super) workloads: Vec<ObjectId>,
@@ -126,6 +127,7 @@ pub(super) async fn find_affected(
 /// such as the ReplicaSet of a Deployment, is ready when its owner is.
 fn should_become_ready(version: &Version) -> bool {
     match version.role() {
+        // Only a finished Job or Pod has an outcome.
         _ if version.is_derived() || version.outcome.is_some() || version.is_deleting => false,
         Role::Pod => true,
         // The binding of a claim is the name of its volume.
@@ -160,7 +162,8 @@ impl Running {
         Ok(Self { pods, workloads })
     }
 
-    /// `changes` are those that write an object of this namespace, or the namespace itself.
+    /// Finds the workloads that use a written object, and the Pods to restart. `changes` are those that write an object of this
+    /// namespace, or the namespace itself.
     fn find_affected(&self, changes: &[Change], history_since: Option<Revision>) -> Affected {
         let mut affected = Affected::default();
         let written = BTreeSet::from_iter(changes.iter().map(|change| &change.id));
@@ -247,6 +250,7 @@ impl Running {
         Some((if is_immutable { Cause::ImmutableObject } else { Cause::ReadOnce }, pods))
     }
 
+    /// Returns the warning that tells the user to restart Pods because of the object `id`, with a command if possible.
     fn describe_restart(&self, id: &ObjectId, cause: &Cause, pods: &[&Pod]) -> String {
         let names = Vec::from_iter(pods.iter().map(|pod| pod.version.id.to_string()));
         let mut sentence = format!(
@@ -334,6 +338,7 @@ impl TemplateChange {
         Some(Self { workload, rolls_out: rolls_out(change.role(), &earlier) })
     }
 
+    /// Returns whether the rollout of the template replaces a Pod.
     fn replaces(&self, pod: &Pod) -> bool {
         self.rolls_out && pod.belongs_to(&self.workload)
     }
@@ -365,6 +370,7 @@ fn find_immutable_field(change: &Change) -> Option<String> {
     Some(pointer.trim_start_matches('/').replace('/', "."))
 }
 
+/// Returns a command that deletes those of the Pods that a controller will replace.
 fn command_to_delete(namespace: &str, pods: &[&Pod]) -> Option<String> {
     // Nothing would start a Pod without a controller again.
     let replaceable = pods.iter().filter(|pod| pod.version.is_derived()).take(NAMED_MAX);
@@ -375,7 +381,8 @@ fn command_to_delete(namespace: &str, pods: &[&Pod]) -> Option<String> {
     Some(format!("kubectl delete pod -n {namespace} {}", names.join(" ")))
 }
 
-/// Every valid name of a Pod or a namespace passes. But any client of the store can write any key.
+/// Returns whether a word can stand unquoted in a suggested command. Every valid name of a Pod or a namespace passes, but any
+/// client of the store can write any key.
 pub(super) fn is_safe_in_a_shell(word: &str) -> bool {
     !word.starts_with('-')
         && word.chars().all(|it| it.is_ascii_alphanumeric() || "-._:/".contains(it))

@@ -1,6 +1,6 @@
 //! Reports whether workloads run, which is what an undo is for.
 //!
-//! A restored workload has the status of its last day, which says that all is well. So the report counts the Pods instead.
+//! A restored workload still has a status from before its deletion, which can show it as ready. So the report counts the Pods instead.
 
 use std::collections::BTreeMap;
 
@@ -80,6 +80,7 @@ pub async fn readiness(call: &Call, selector: &Selector) -> Result<Readiness, Er
             .decode_all(registry, part.range(registry), revision, Workload::decode)
             .await?
         {
+            // Unless the user has named its kind, an object that a controller makes from its owner is covered by this owner.
             if part.is_implied && object.version.is_derived() {
                 continue;
             }
@@ -142,6 +143,7 @@ fn state_of_pod(version: &Version, pods: &[Pod]) -> State {
 
 /// The status of a restored claim always says `Bound`, so this looks at its volume.
 async fn state_of_claim(reader: &mut Reader<'_>, claim: &Version) -> Result<State, Error> {
+    // The only attachment of a claim is its volume, and the `binding` of a volume is the UID of its claim.
     let Some(id) = claim.attachments().pop() else {
         return Ok(Err("it has no volume yet".to_owned()));
     };

@@ -17,7 +17,7 @@ const SENTENCES_MAX: usize = 100;
 
 /// The variants are in the order in which the user sees them.
 ///
-/// The position also has a meaning for `named_max`: the user must act on `Lacks` and on all variants after it.
+/// `text` has the meaning of each. A *container* is a namespace or a CustomResourceDefinition.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Warning {
     Rewound,
@@ -181,6 +181,7 @@ impl Warning {
         )
     }
 
+    /// Returns the warnings that follow from one change alone.
     fn of_change(change: &Change) -> Vec<Self> {
         let version = change.version();
         let role = change.role();
@@ -207,6 +208,7 @@ impl Warning {
             Role::Namespace | Role::Definition => vec![],
             Role::Volume if version.is_erased_with_claim => vec![Self::Volume, Self::ErasedVolume],
             Role::Claim | Role::Volume => vec![Self::Volume],
+            // It has finished, so it does not run again.
             Role::Pod | Role::Job if version.outcome.is_some() => vec![],
             Role::Pod if change.is_stopping => vec![Self::Pod, Self::StoppingPod],
             Role::Pod => vec![Self::Pod],
@@ -266,6 +268,8 @@ pub(super) fn list(names: &[String], shown_max: usize) -> String {
 }
 
 /// Returns the warnings for an undo that writes to the store itself, and not through `kubectl`.
+///
+/// `collector_delay` is the time in which the garbage collector may still delete dependents of the deleted owners.
 pub(super) fn of_direct_writes(collector_delay: Duration) -> Vec<String> {
     let mut sentences = Vec::new();
     let seconds = collector_delay.as_secs();

@@ -73,6 +73,7 @@ fn is_account_of_controller(id: &ObjectId, labels: &Value) -> bool {
         && ENDINGS.iter().any(|ending| id.name.ends_with(ending))
 }
 
+/// Returns whether an object has the name of the Service through which Pods connect to the API server. Its endpoints have it too.
 fn is_api_server(id: &ObjectId) -> bool {
     id.namespace.as_deref() == Some("default") && id.name == "kubernetes"
 }
@@ -94,6 +95,7 @@ impl Settings {
     }
 }
 
+/// Returns `new` with the settings that only `old` has. `None` if there are none, or if they cannot be copied.
 fn complete(new: &Version, old: &Version) -> Option<Version> {
     // The labels of a Node describe its machine, which may be another one now.
     if new.role() == Role::Node || new.id.resource.is("storage.k8s.io", "csinodes") {
@@ -124,6 +126,7 @@ fn complete(new: &Version, old: &Version) -> Option<Version> {
     Some(new.with_bytes(draft.to_bytes()))
 }
 
+/// Returns the paths of the fields of `old` that `new` lacks or has with another value, except those that Kubernetes sets.
 fn lost_fields(new: &Version, old: &Version) -> Vec<String> {
     let has_own_content = is_maintained(&new.id);
     let old = Object::decode(old.bytes());

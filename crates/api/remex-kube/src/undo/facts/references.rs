@@ -100,6 +100,7 @@ impl Finder<'_> {
         }
     }
 
+    /// Adds the role and the service accounts of a RoleBinding or a ClusterRoleBinding.
     fn in_binding(&mut self, binding: &Value) {
         let role = &binding["roleRef"];
         self.needs(role["kind"].as_str().unwrap_or_default(), &role["name"]);
@@ -120,6 +121,7 @@ impl Finder<'_> {
         }
     }
 
+    /// Adds a target without which the object does not work.
     fn needs(&mut self, kind: &str, name: &Value) {
         if let Some(target) = find_target(kind, self.namespace, name) {
             self.references.push(Reference { target, is_needed: true, is_read_once: false });
@@ -135,7 +137,7 @@ impl Finder<'_> {
         }
     }
 
-    /// Adds a reference that has the field `name`, and perhaps `namespace`.
+    /// Adds a target that an undo only names, and does not restore. `reference` has the field `name`, and perhaps `namespace`.
     fn mentions_object(&mut self, kind: &str, reference: &Value) {
         let namespace = reference["namespace"].as_str().or(self.namespace);
         if let Some(target) = find_target(kind, namespace, &reference["name"]) {

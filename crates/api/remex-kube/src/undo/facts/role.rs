@@ -98,7 +98,7 @@ impl Role {
     }
 }
 
-/// Returns the namespace and the definition without which an object cannot exist.
+/// Returns the namespace and the CustomResourceDefinition without which an object cannot exist. The undo calls both *containers*.
 pub(in crate::undo) fn containers(id: &ObjectId) -> Vec<ObjectId> {
     let mut containers = Vec::from_iter(id.namespace.as_ref().map(ObjectId::namespace));
     if id.resource.is_custom() {

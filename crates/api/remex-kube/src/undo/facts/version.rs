@@ -51,6 +51,7 @@ pub(in crate::undo) struct Owner {
 #[derive(Debug)]
 pub(in crate::undo) struct Version {
     pub(in crate::undo) id: ObjectId,
+    /// The stored value with its revisions.
     pub(in crate::undo) record: Record,
     /// The revision at which the object was read. Whatever it needs is read at the same one.
     pub(in crate::undo) at: Revision,
@@ -60,8 +61,10 @@ pub(in crate::undo) struct Version {
     pub(in crate::undo) kind: Option<String>,
     pub(in crate::undo) uid: Option<String>,
     pub(in crate::undo) labels: Value,
+    /// The Helm release to which it belongs.
     pub(in crate::undo) release: Option<Release>,
     pub(in crate::undo) owners: Vec<Owner>,
+    /// The objects that it names in its fields, such as the Secrets of a Pod.
     pub(in crate::undo) references: Vec<Reference>,
     /// Whether it has a `deletionTimestamp`.
     pub(in crate::undo) is_deleting: bool,
@@ -78,12 +81,13 @@ pub(in crate::undo) struct Version {
     pub(in crate::undo) claim_prefixes: Vec<String>,
     pub(in crate::undo) outcome: Option<Outcome>,
     pub(in crate::undo) is_load_balancer: bool,
+    /// The cluster IPs and node ports of a Service.
     pub(in crate::undo) addresses: BTreeSet<Address>,
     /// The node of a Pod, the volume of a claim, the UID of a volume's claim, or the Service of an address.
     pub(in crate::undo) binding: Option<String>,
     /// Whether it is a volume that Kubernetes erases after its claim.
     pub(in crate::undo) is_erased_with_claim: bool,
-    /// The API versions that a definition has.
+    /// The API versions that a definition, which is a CustomResourceDefinition, has.
     pub(in crate::undo) defined_versions: BTreeSet<String>,
     /// Those of them that clients can use.
     pub(in crate::undo) served_versions: BTreeSet<String>,
@@ -170,6 +174,7 @@ impl Version {
         Role::of(&self.id.resource)
     }
 
+    /// Returns whether Remex can decode the object. The API server may be able to read others too.
     pub(in crate::undo) fn is_readable(&self) -> bool {
         self.encoding == Encoding::Plain
     }
@@ -195,6 +200,7 @@ impl Version {
         self.role().is_usually_derived() && self.controller().is_some()
     }
 
+    /// Returns whether both are equal except for the fields in `BOOKKEEPING`. Unreadable objects must have the same bytes.
     pub(in crate::undo) fn has_content_of(&self, other: &Self) -> bool {
         self.content == other.content
     }
@@ -204,7 +210,8 @@ impl Version {
         if let (Some(own_uid), Some(other_uid)) = (&self.uid, &other.uid) {
             return own_uid == other_uid;
         }
-        // The UID is encrypted. An earlier undo has created the key again, but with the same bytes.
+        // A UID is unreadable, so the creation of the key identifies the object. If an earlier undo has created the key again,
+        // the bytes are still the same.
         self.record.create_revision == other.record.create_revision || self.has_content_of(other)
     }
 
@@ -241,6 +248,7 @@ impl Version {
 }
 
 impl Outcome {
+    /// Returns `None` for a Job or a Pod that has not finished, and for all other kinds.
     pub(in crate::undo) fn of(role: Role, json: &Value) -> Option<Self> {
         let phase = json["status"]["phase"].as_str();
         match role {

@@ -9,7 +9,7 @@ use crate::{ObjectId, Resource};
 /// Maximum length of a message of Kubernetes in a reason.
 const MESSAGE_CHARS_MAX: usize = 200;
 
-/// The resources whose role is a workload.
+/// Returns the resources for whose objects a controller keeps Pods running.
 pub(in crate::undo) fn resources() -> Vec<Resource> {
     let kinds = ["deploy", "sts", "ds", "rs", "rc", "jobs"];
     kinds.into_iter().filter_map(Resource::built_in).collect()

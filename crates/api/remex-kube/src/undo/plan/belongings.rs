@@ -5,6 +5,9 @@
 //!
 //! An object does not name its dependents. So the candidates come from a *survey* of the objects that have changed since the
 //! earlier moment. It has a *sketch* of each: its owners, its references, its release and a few labels.
+//!
+//! A *record* of Helm is the Secret or ConfigMap in which Helm stores one version of a release. A *derived* object is one that a
+//! built-in controller makes from its owner.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,7 +26,7 @@ impl Planner<'_> {
         if let Some(survey) = &self.survey {
             return Ok(Arc::clone(survey));
         }
-        // The survey covers Pods and similar objects only in these namespaces. A dependent is in the namespace of its owner.
+        // The survey covers Pods only in these namespaces. A dependent is in the namespace of its owner.
         let mut namespaces =
             BTreeSet::from_iter(self.changes.keys().filter_map(|id| id.namespace.clone()));
         namespaces.extend(
@@ -50,6 +53,7 @@ impl Planner<'_> {
         for change in self.changes.values() {
             // Only the undo of a whole namespace is a request for its releases. `undo secrets` selects the records by accident.
             let is_in_selected_namespace = selection.parts.is_empty();
+            // A change has a reason if the user has not selected its object, such as the contents of a selected namespace.
             let is_in_restored_namespace = change.reason.is_some();
             if is_in_selected_namespace || is_in_restored_namespace {
                 releases.extend(Release::of_record(&change.id));
@@ -139,7 +143,7 @@ impl Planner<'_> {
                 None => Warning::MayBelong,
             };
             self.warnings.add(warning, id);
-            // A binding is useless without its role, so that is named too.
+            // The objects that it refers to are named too: a RoleBinding, for example, is useless without its role.
             open.extend(sketch.references.iter().filter_map(|target| by_id.get(target)));
         }
         Ok(())
@@ -176,6 +180,7 @@ impl<'a> Ties<'a> {
         ties
     }
 
+    /// Returns whether an object shows one of these signs.
     fn include(&self, sketch: &Sketch) -> bool {
         let namespace = sketch.id.namespace.as_deref();
         let neighbors =

@@ -1,4 +1,8 @@
 //! Compares the two versions of one object, and decides between a change, no change and leaving it out.
+//!
+//! An *entry* is the revision of `remex kube log` that the undo takes back, if the user has named one. Kubernetes creates an
+//! *automatic* object again by itself, and a built-in controller makes a *derived* one from its owner. An object is *named* if the
+//! user has written its name.
 
 use std::sync::Arc;
 
@@ -50,7 +54,8 @@ impl Planner<'_> {
         Ok(())
     }
 
-    /// The history has no version of the object from before its deletion began.
+    /// Handles an object whose history has no version from before its deletion began. The undo fails for a namespace, a
+    /// CustomResourceDefinition or a named object, and leaves out any other.
     fn refuse_always_deleting(&mut self, id: &ObjectId) -> Result<(), Error> {
         if Role::of(&id.resource).is_container() || self.is_named(id) {
             let detail = format!("{id} is being deleted in all its stored versions");
@@ -60,6 +65,7 @@ impl Planner<'_> {
         Ok(())
     }
 
+    /// Returns whether the undo treats two versions as one object, and not as two objects with the same name.
     fn counts_as_same(&self, current: &Version, earlier: &Version) -> bool {
         // `kubectl apply` knows objects only by their names. But it cannot give a claim another volume.
         let is_name_enough = self.goal.options.is_for_kubectl
@@ -93,10 +99,12 @@ impl Planner<'_> {
         if current.has_content_of(earlier) {
             return Ok(false);
         }
+        // Kubernetes keeps a maintained object up to date, so the undo would write old addresses or certificates into it.
         if !current.is_deleting && (self.goal.options.restores_only || automatic::is_maintained(id))
         {
             return Ok(false);
         }
+        // Since the earlier moment, a Pod has got its node, a claim its volume, or a volume its claim.
         if current.binding.is_some() && earlier.binding.is_none() {
             if !current.is_derived() {
                 self.leave_out_because(id, "the binding to a node, volume or claim would be lost");
@@ -141,6 +149,7 @@ impl Planner<'_> {
             }
         }
         let is_named = self.is_named(id);
+        // `replaces` means that Kubernetes, and not a person, has created the newer object.
         if newer.replaces(earlier) && !is_named {
             if newer.is_derived() || matches!(newer.role(), Role::Endpoints | Role::IpAddress) {
                 self.leave_out_silently(id);
@@ -160,6 +169,7 @@ impl Planner<'_> {
         Ok(())
     }
 
+    /// Keeps the automatic object `newer`, gives it the user's settings from `earlier`, and warns of those that cannot be copied.
     async fn carry_over_settings(
         &mut self,
         newer: &Arc<Version>,
@@ -179,6 +189,7 @@ impl Planner<'_> {
         Ok(())
     }
 
+    /// Returns whether the name of a claim fits a `volumeClaimTemplate` of a current StatefulSet.
     async fn is_claim_of_running_set(&mut self, id: &ObjectId) -> Result<bool, Error> {
         if Role::of(&id.resource) != Role::Claim {
             return Ok(false);

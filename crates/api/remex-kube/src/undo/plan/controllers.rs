@@ -1,4 +1,7 @@
 //! Drops the changes that the controllers make better than an undo can.
+//!
+//! A *derived* object is one that a built-in controller makes from its owner, such as a ReplicaSet. A *container* is a namespace or a
+//! CustomResourceDefinition. An object *comes or goes* if the plan restores or deletes it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -52,6 +55,7 @@ impl Planner<'_> {
                 let origin = change.version().controller().and_then(|uid| by_uid.get(uid));
                 derived.push(Derived { id, origin: origin.map(|origin| (*origin).clone()) });
             } else if change.role() == Role::Endpoints {
+                // Endpoints name no owner, but a controller makes them from the Service with their name if that has a selector.
                 let service = sibling(&id, "services");
                 let sides = self.read(&service).await?;
                 if sides.earlier.or(sides.current).is_some_and(|service| service.selector.is_some())
@@ -94,7 +98,7 @@ impl Planner<'_> {
             return Ok(false);
         }
         let Some(node) = change.current.as_deref().and_then(node_of) else { return Ok(false) };
-        // A caller who cannot see the Node gets the answer that does no harm.
+        // Without its Node, no kubelet stops the Pod. If the Node cannot be read, the harmless assumption is that it exists.
         let found = self.read_node(&node).await?;
         Ok(found.is_none_or(|node| node.is_some()))
     }
@@ -110,6 +114,7 @@ impl Planner<'_> {
     }
 
     /// Returns `None` if the caller may not read the Node, or if its short history has ended since the preview.
+    /// `Some(None)` means that the Node does not exist.
     async fn read_node(&mut self, node: &ObjectId) -> Result<Option<Option<Arc<Version>>>, Error> {
         let permitted = unless(ErrorCode::Denied, self.current.get(node).await);
         Ok(unless(ErrorCode::Compacted, permitted)?.flatten())
@@ -126,7 +131,7 @@ impl Planner<'_> {
                 contents.iter().find(|object| !self.changes.contains_key(&object.id))
             {
                 let reason = format!("{} still contains {}", container.id, staying.id);
-                // With an entry, the user has not excepted this object, and may not know of it.
+                // In the undo of one entry of `remex kube log`, the user may not know of this object, unless it is excepted.
                 let is_conflict =
                     self.goal.entry.is_some() && !self.goal.selection.excepts(&staying.id);
                 self.leave_out(LeftOut { id: container.id, reason, is_conflict });
@@ -143,6 +148,7 @@ impl Planner<'_> {
             if !may_own_claims || change.id.namespace.is_none() {
                 continue;
             }
+            // An object that stays can lose claims only by scaling. One that the plan deletes takes the claims that it owns with it.
             if let Some(earlier) = change.earlier.clone() {
                 if change.role() == Role::StatefulSet
                     && compute(move || erases_by_scaling(&current, &earlier)).await?
@@ -167,6 +173,7 @@ impl Planner<'_> {
     }
 }
 
+/// Returns whether the earlier StatefulSet has fewer replicas, and a policy that deletes the claims of the others.
 fn erases_by_scaling(current: &Version, earlier: &Version) -> bool {
     let now = current.json();
     let then = earlier.json();

@@ -3,6 +3,8 @@
 //! One unreadable object makes every list of its kind fail, in the whole cluster. Remex cannot ask the API server what it can
 //! read, so it looks for evidence in the store: the versions of a definition, and the formats of the current objects of the same
 //! kind. Without evidence, the object is left out.
+//!
+//! A *definition* is a CustomResourceDefinition. Each `check_` function returns the reason for leaving an object out, if there is one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,6 +18,7 @@ use crate::undo::warnings::Warning;
 use crate::undo::{Action, Change};
 use crate::{ObjectId, Resource};
 
+/// The end of a reason that the user can overrule.
 const OVERRIDE: &str = "if the API server can read it, add --assume-readable";
 /// More API servers than any cluster has.
 const API_SERVERS_MAX: usize = 1000;
@@ -69,7 +72,7 @@ impl Planner<'_> {
         Ok(())
     }
 
-    /// Each `check_` function returns the reason for leaving the object out, if there is one.
+    /// The API server must still have the encryption of the object. For `kubectl`, Remex itself must be able to decode it.
     async fn check_encoding(&mut self, change: &Change) -> Result<Option<String>, Error> {
         let version = change.version();
         let encoding = &version.encoding;
@@ -131,6 +134,7 @@ impl Planner<'_> {
         let Some(deleted) = deletion.previous else { return Ok(false) };
         let stored = vec![Stored { id: change.id.clone(), record: deleted }];
         let deleted = Stored::decode_page(stored, deletion.revision, Version::decode).await?;
+        // The API servers had the encoding of the last stored version, which is evidence only if the undo writes the same one.
         Ok(last_start < deletion.revision
             && deleted.iter().all(|last| last.encoding == change.version().encoding))
     }
@@ -188,6 +192,7 @@ impl Planner<'_> {
                 "it is stored in the version {name}, which {id} no longer serves"
             )));
         }
+        // `status.storedVersions` tells an administrator which versions are still in use, and a direct write does not update it.
         let is_recorded = definition.stored_versions.is_empty()
             || possible.is_subset(&definition.stored_versions);
         if !is_recorded && !self.goal.options.is_for_kubectl {
@@ -233,6 +238,7 @@ impl Planner<'_> {
                 Some(planned) => planned.earlier.is_some(),
                 None => self.current.get_alive(service).await?.is_some(),
             };
+            // It counts only if the change adds the call, and if the Service existed at the earlier moment.
             if !will_exist && !is_used_now && self.earlier.get(service).await?.is_some() {
                 return Ok(Some(format!(
                     "the API server would call {}, which is deleted; bring that back first",

@@ -3,8 +3,8 @@
 //! Each file of this folder is one step, and [`Planner::build`] has their order.
 //!
 //! An object that is left out can make others useless or harmful: a Pod without its owner, a StatefulSet without its claims.
-//! Instead of taking such changes back one by one, the planner builds the plan again until nothing more is left out. This
-//! reads nothing twice, because the readers keep their objects.
+//! Instead of taking such changes back one by one, the planner builds the plan again, in *rounds*, until nothing more is left out.
+//! This reads nothing twice, because the readers keep their objects.
 
 mod belongings;
 mod compare;
@@ -36,7 +36,7 @@ pub(super) struct Goal {
     pub(super) selection: Selection,
     /// The revision whose state the objects get.
     pub(super) to: Revision,
-    /// If only the changes up to a revision are taken back, this revision. Later changes of the objects then stay.
+    /// For the undo of one entry of `remex kube log` or one operation of Helm, its last revision. Later changes of the objects stay.
     pub(super) entry: Option<Revision>,
     /// See [`Reader::deleted_before`].
     pub(super) deleted_before: BTreeMap<ObjectId, Revision>,
@@ -77,7 +77,7 @@ pub(super) struct Planner<'a> {
     goal: &'a Goal,
     current: Reader<'a>,
     earlier: Reader<'a>,
-    /// Only a plan that restores something needs it, so it is taken at its first use.
+    /// A summary of the objects that have changed in the whole cluster. Not every plan needs it, so it is taken at its first use.
     survey: Option<Arc<Survey>>,
     formats: Formats,
     /// The objects that are left out, in all rounds so far. `None` stands for an object that a controller will replace, so the
@@ -85,7 +85,7 @@ pub(super) struct Planner<'a> {
     left_out: BTreeMap<ObjectId, Option<LeftOut>>,
     /// The changes of this round.
     changes: BTreeMap<ObjectId, Change>,
-    /// The changed objects whose needs are not yet added.
+    /// The changed objects whose needs, such as their namespace, their owners and their claims, are not yet added.
     open: Vec<ObjectId>,
     /// The warnings of this round.
     warnings: Warnings,
@@ -125,7 +125,7 @@ impl<'a> Planner<'a> {
         Err(Error::new(ErrorCode::Conflict, detail).hint("select fewer objects"))
     }
 
-    /// One round. `selected` has the reason for each object that the user has not named.
+    /// One round. In `selected`, an object that is only part of a selected namespace or definition has a reason that says so.
     async fn build(&mut self, selected: &BTreeMap<ObjectId, Option<String>>) -> Result<(), Error> {
         for (id, reason) in selected {
             self.compare(id, reason.clone()).await?;
@@ -133,7 +133,8 @@ impl<'a> Planner<'a> {
         self.leave_to_controllers().await?;
         self.complete_interrupted_undo(selected.keys()).await?;
         self.add_belongings().await?;
-        // This comes after the belongings, which have needs too. The reverse would make one owner restore all its other dependents.
+        // The belongings, which are the dependents and the parts of Helm releases, have needs too, so they come first. In the reverse
+        // order, an owner that is restored only as a need would bring back all its other dependents.
         while let Some(id) = self.open.pop() {
             self.add_needs(&id).await?;
         }
@@ -147,6 +148,7 @@ impl<'a> Planner<'a> {
         Ok(())
     }
 
+    /// Returns the plan, or fails if it has conflicts that the user has not chosen to skip.
     fn finish(mut self) -> Result<Planned, Error> {
         let left_out = Vec::from_iter(self.left_out.into_values().flatten());
         if !self.goal.options.skips_conflicts {
@@ -167,6 +169,7 @@ impl<'a> Planner<'a> {
         Ok(Sides { current: self.current.get(id).await?, earlier: self.earlier.get(id).await? })
     }
 
+    /// Adds a change, and queues the search for its needs. `reason` tells why the undo includes an object that is not selected.
     fn add(&mut self, id: &ObjectId, reason: Option<String>, sides: Sides) {
         let change = Change::new(id, &self.goal.selection.registry, sides.current, sides.earlier);
         self.changes.insert(id.clone(), Change { reason, ..change });

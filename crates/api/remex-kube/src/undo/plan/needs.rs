@@ -1,4 +1,12 @@
 //! Adds the objects without which a written object would be deleted again, or would not work.
+//!
+//! These *needs* are of four kinds:
+//! - its *containers*, which are its namespace and its CustomResourceDefinition;
+//! - its *attachments*, whose *holder* it is: the volume of a claim, or the addresses and hand-written Endpoints of a Service;
+//! - its owners;
+//! - the objects that it uses, such as the Secrets of its Pods.
+//!
+//! A *derived* object is one that a built-in controller makes from its owner. An object is *named* if the user has written its name.
 
 use std::sync::Arc;
 
@@ -35,7 +43,7 @@ impl Planner<'_> {
             if self.is_excluded(id) {
                 continue;
             }
-            // Only these two are written after the object that needs them.
+            // Only the containers and the volume of a claim are written after the object that needs them.
             self.add_containers(&earlier).await?;
             if earlier.role() == Role::Claim {
                 self.add_attachments(&earlier).await?;
@@ -44,6 +52,7 @@ impl Planner<'_> {
         Ok(())
     }
 
+    /// Adds the needs of a changed object. For a Service, it also deletes the attachments that the change gives up.
     pub(super) async fn add_needs(&mut self, id: &ObjectId) -> Result<(), Error> {
         let Some(Change { current, earlier, .. }) = self.changes.get(id).cloned() else {
             return Ok(());
@@ -77,7 +86,7 @@ impl Planner<'_> {
         Ok(if self.changes.contains_key(id) { Need::Planned } else { Need::Excluded })
     }
 
-    /// Leaves out an object because of another one.
+    /// Leaves out an object because `missing` does not come back. A derived one gets no warning, unless it is named.
     fn leave_out_without(&mut self, version: &Version, missing: &ObjectId) {
         if version.is_derived() && !self.is_named(&version.id) {
             self.leave_out_silently(&version.id);
@@ -97,6 +106,7 @@ impl Planner<'_> {
         Ok(())
     }
 
+    /// Restores the attachments of an object. A claim is left out if its volume is excluded, or belongs to another claim now.
     async fn add_attachments(&mut self, version: &Version) -> Result<(), Error> {
         for id in version.attachments() {
             let need = self.require(&id, version).await?;
@@ -107,6 +117,7 @@ impl Planner<'_> {
                 continue;
             }
             match need {
+                // The `binding` of a volume is the UID of its claim.
                 Need::Exists(volume)
                     if volume.binding.is_some() && volume.binding != version.uid =>
                 {
@@ -220,6 +231,7 @@ impl Planner<'_> {
         for id in service.attachments() {
             let Some(current) = self.current.get(&id).await? else { continue };
             let is_released = match current.role() {
+                // The `binding` of an `IPAddress` names the Service that has it now.
                 Role::IpAddress => current.binding == Some(service.id.describe()),
                 _ => earlier.is_none(),
             };

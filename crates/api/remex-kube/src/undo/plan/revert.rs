@@ -1,4 +1,5 @@
-//! Takes back what one entry of the log did to an object, and keeps what has happened to the object since.
+//! Takes back what one entry did to an object, and keeps what has happened to the object since. An *entry* is a revision in the
+//! output of `remex kube log`. For an operation of Helm, `entry` is its last revision, and `before` is from before its first one.
 //!
 //! This compares three versions: `before` and `after` the entry, and the `current` one.
 
@@ -40,6 +41,7 @@ impl Planner<'_> {
         Ok(self.current.read(id, entry).await?.filter(|version| !version.is_deleting))
     }
 
+    /// Returns the deletion of the object that the entry has created. `None` if it is already gone.
     fn revert_creation(
         &mut self,
         current: Option<Arc<Version>>,
@@ -54,6 +56,7 @@ impl Planner<'_> {
         Some(Sides { current: Some(current), earlier: None })
     }
 
+    /// Takes back the fields that the entry has changed. It is a conflict if one of them has changed again, or the object is deleted.
     async fn revert_change(
         &mut self,
         current: Option<Arc<Version>>,

@@ -2,6 +2,9 @@
 //!
 //! With `goal.entry`, the user takes back one entry of `remex kube log`, or one operation of Helm, and later changes must stay.
 //! Its objects come from the history and not from the user, so they cannot be mistyped and need not exist at either moment.
+//!
+//! A *container* is a namespace or a CustomResourceDefinition, and its *contents* are the objects in it or of its kind. A *record* of
+//! Helm is the Secret or ConfigMap in which Helm stores one version of a release.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,7 +19,7 @@ use crate::{ObjectId, Release};
 
 #[derive(Default)]
 pub(super) struct Selected {
-    /// The objects. Those that are only the contents of a selected container have a reason.
+    /// The objects. Those that are only the contents of a selected container have a reason for the user, which names the container.
     pub(super) objects: BTreeMap<ObjectId, Option<String>>,
     /// The encrypted objects that might have the selected labels or release.
     pub(super) unknown: BTreeSet<ObjectId>,
@@ -114,7 +117,7 @@ impl Planner<'_> {
         Ok(!self.current.records_of(release, self.current.at).await?.is_empty())
     }
 
-    /// A namespace or a definition that comes or goes includes its contents.
+    /// Adds the contents of the selected containers that the undo restores or deletes, or that were deleted in between.
     async fn add_contents(&mut self, selected: &mut Selected) -> Result<(), Error> {
         let selection = &self.goal.selection;
         // Such a selection already has the contents, as far as the user wants them.
@@ -140,7 +143,7 @@ impl Planner<'_> {
         else {
             // The undo restores or deletes the container, so the contents of both moments count.
             let mut contents = self.current.contents(container).await?;
-            // What a user has put into it since is no part of the entry that has created it.
+            // What a user has put into it since is no part of the entry that has created it, unlike what Kubernetes adds by itself.
             if earlier.is_none() && self.goal.entry.is_some() {
                 contents.retain(|version| version.is_automatic);
             }
@@ -163,10 +166,10 @@ impl Planner<'_> {
         Ok(missing)
     }
 
-    /// A mistyped exception would protect nothing.
+    /// Fails if an object in `--except` does not exist, because a mistyped exception would protect nothing.
     async fn check_exceptions(&mut self) -> Result<(), Error> {
         let selection = &self.goal.selection;
-        // The extract of a backup lacks the excepted objects.
+        // The command sends only a part of a backup, which lacks the excepted objects.
         if matches!(self.earlier.source, Source::Backup(_)) {
             return Ok(());
         }
@@ -184,6 +187,7 @@ impl Planner<'_> {
         Ok(())
     }
 
+    /// Fails if an object exists at neither moment.
     async fn check_existence(&mut self, id: &ObjectId) -> Result<(), Error> {
         let sides = self.read(id).await?;
         // An entry can have created an object that is already deleted again.

@@ -24,6 +24,7 @@ impl Planner<'_> {
     pub(super) async fn update_statuses(&mut self) -> Result<(), Error> {
         let mut restores = Vec::from_iter(self.changes.values().cloned());
         restores.retain(|change| change.action() == Action::Restore);
+        // The UIDs of the Jobs that get their last status instead of that of the earlier moment.
         let mut advanced_jobs = BTreeSet::new();
         for change in restores {
             let mut version = Arc::clone(change.version());
@@ -36,6 +37,7 @@ impl Planner<'_> {
                 version = advanced;
             }
             let starts_again = change.current.is_none() || change.is_stopping;
+            // The Pod had a node, which is its `binding`, and had not finished.
             if version.role() == Role::Pod
                 && version.binding.is_some()
                 && version.outcome.is_none()
@@ -63,6 +65,7 @@ impl Planner<'_> {
             }
             return Ok(None);
         };
+        // `as_update_of` copies the status of `last` into `earlier`, and advances the `generation`.
         let update = move || Some(Arc::new(earlier.with_bytes(as_update_of(&last, &earlier)?)));
         compute(update).await
     }
@@ -98,6 +101,7 @@ fn records_work(version: &Version) -> bool {
     match version.role() {
         _ if !version.is_readable() => false,
         Role::Job | Role::CronJob => true,
+        // Only a Pod without a controller.
         Role::Pod => !version.is_derived(),
         _ => {
             version.id.resource.is_custom()

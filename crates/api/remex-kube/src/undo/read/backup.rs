@@ -88,6 +88,7 @@ pub async fn extract(
     let mut reader = Reader::new(Source::Backup(backup), &selector.registry, at);
     reader.skips_deletions = !keeps_deleting;
     reader.rewind(&selection).await?;
+    // `open` has the objects that belong in the extract, and whose needs are not yet read.
     let mut open = Vec::new();
     if selection.release.is_none() {
         // The node must also see the objects whose labels do not match. Otherwise it would take them for newer ones.
@@ -104,6 +105,7 @@ pub async fn extract(
         return Err(Error::new(ErrorCode::KeyNotFound, detail)
             .hint("check the name and the namespace, or use an earlier moment or backup"));
     }
+    // The objects of a release are known only now, and can include namespaces and definitions.
     if selection.release.is_some() {
         add_contents(&mut reader, &mut open).await?;
     }
@@ -118,7 +120,7 @@ pub async fn extract(
     Ok(extract)
 }
 
-/// Adds the contents of the namespaces and definitions among some objects.
+/// For each namespace or CustomResourceDefinition among `objects`, adds the objects that are in it or of its kind.
 async fn add_contents(
     reader: &mut Reader<'_>,
     objects: &mut Vec<Arc<Version>>,
@@ -157,6 +159,7 @@ async fn find_belongings(
     Ok(found)
 }
 
+/// Reads what an object needs: its namespace and definition, its volume, addresses or Endpoints, what it uses, and its owners.
 async fn find_needs(
     reader: &mut Reader<'_>,
     version: &Version,

@@ -18,7 +18,7 @@ pub(super) use self::reader::Reader;
 pub use self::source::Backup;
 pub(super) use self::source::{Source, Stored};
 
-/// Maximum size of the objects in one [`Budget`]. Each counts with [`OBJECT_BYTES`] more than its value, for its facts.
+/// Maximum size of the objects in one [`Budget`]. Each counts with [`OBJECT_BYTES`] more than its value, for its decoded fields.
 const BYTES_MAX: usize = 256 << 20;
 const OBJECT_BYTES: usize = 2048;
 pub(super) const OBJECTS_MAX: usize = BYTES_MAX / OBJECT_BYTES;

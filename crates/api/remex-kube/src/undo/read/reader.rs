@@ -2,6 +2,8 @@
 //!
 //! An undo has two readers, one for the current and one for the earlier state. A reader keeps what it has read, including the
 //! absence of an object, so the planner can ask for an object as often as it likes.
+//!
+//! A *definition* is a CustomResourceDefinition. Namespaces and definitions are *containers*: other objects exist only while they do.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -70,6 +72,7 @@ impl<'a> Reader<'a> {
     /// If an object was being deleted, moves the moment to before its `deletionTimestamp`, and returns true.
     pub(in crate::undo) async fn rewind_to(&mut self, id: &ObjectId) -> Result<bool, Error> {
         match self.get(id).await? {
+            // Because of `skips_deletions`, the reader has gone back to a version without the `deletionTimestamp`.
             Some(version) if version.at < self.at => {
                 self.at = version.at;
                 Ok(true)
@@ -110,6 +113,7 @@ impl<'a> Reader<'a> {
         Ok(found)
     }
 
+    /// Returns the key ranges in which the selected objects can be.
     async fn ranges(&self, selection: &Selection, at: Revision) -> Result<Vec<KeyRange>, Error> {
         if !selection.parts.is_empty() {
             return Ok(selection.ranges_of_parts());
@@ -208,7 +212,7 @@ impl<'a> Reader<'a> {
         Ok(first_page.is_some_and(|objects| !objects.is_empty()))
     }
 
-    /// Returns the records that Helm has for a release.
+    /// Returns the records of a release: the Secrets or ConfigMaps in which Helm stores its versions.
     pub(in crate::undo) async fn records_of(
         &mut self,
         release: &Release,
@@ -226,6 +230,7 @@ impl<'a> Reader<'a> {
         Ok(records)
     }
 
+    /// Returns an object at the moment of the reader.
     pub(in crate::undo) async fn get(
         &mut self,
         id: &ObjectId,
@@ -299,6 +304,7 @@ impl<'a> Reader<'a> {
         Ok(None)
     }
 
+    /// Returns the resources that have a definition at the moment of the reader.
     async fn custom_resources(&mut self) -> Result<Vec<Resource>, Error> {
         if let Some(known) = &self.custom_resources {
             return Ok(known.clone());

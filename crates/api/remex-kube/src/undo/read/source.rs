@@ -35,7 +35,7 @@ pub(in crate::undo) struct Stored {
     pub(in crate::undo) record: Record,
 }
 
-/// Turns a stored object and the revision of its read into a type of `facts`.
+/// Turns a stored object and the revision of its read into a decoded type, such as `Version` or `Pod`.
 pub(in crate::undo) type Decode<T> = fn(ObjectId, Record, Revision) -> T;
 
 impl<'a> Source<'a> {
@@ -146,7 +146,7 @@ pub(in crate::undo) struct Pages<'a> {
 }
 
 impl Pages<'_> {
-    /// The records then have no values.
+    /// Reads only the keys, so that the records have no values.
     pub(in crate::undo) fn keys_only(mut self) -> Self {
         if let Some(list) = &mut self.rest {
             list.keys_only = true;
@@ -154,6 +154,7 @@ impl Pages<'_> {
         self
     }
 
+    /// Returns `None` after the last page. An earlier page can be empty.
     pub(in crate::undo) async fn next(&mut self) -> Result<Option<Vec<Stored>>, Error> {
         let Some(list) = self.rest.take() else { return Ok(None) };
         let page = match self.source {

@@ -26,6 +26,7 @@ pub(in crate::undo) struct Sketch {
     pub(in crate::undo) id: ObjectId,
     pub(in crate::undo) uid: Option<String>,
     pub(in crate::undo) is_readable: bool,
+    /// Whether a built-in controller makes it from its owner.
     pub(in crate::undo) is_derived: bool,
     /// The UIDs of its owners.
     pub(in crate::undo) owners: Vec<String>,
@@ -59,6 +60,7 @@ impl Sketch {
     }
 }
 
+/// The sketches of the objects that an undo may have to add, or to name in a warning.
 #[derive(Default)]
 pub(in crate::undo) struct Survey {
     /// Each object has its earlier version here, or its current one if it is new.
@@ -98,6 +100,7 @@ impl Survey {
                 Source::Backup(_) => survey.add_range(earlier, range, namespaces).await?,
             }
         }
+        // These objects were deleted just before the earlier moment, so the comparison does not show their deletion.
         for (id, at) in &earlier.deleted_before {
             let record =
                 unless(ErrorCode::Compacted, earlier.source.get(&registry.key(id), *at).await)?
@@ -121,6 +124,7 @@ impl Survey {
         Ok(())
     }
 
+    /// Sketches the objects of a page, except those that the undo does not look for in a survey.
     async fn add(
         &mut self,
         mut page: Vec<Stored>,

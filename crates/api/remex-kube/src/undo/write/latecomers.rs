@@ -2,6 +2,8 @@
 //!
 //! While the user reads the preview, Kubernetes goes on emptying a terminating namespace or definition. The plan has no change
 //! for an object that still existed, so the undo would bring back the container without it.
+//!
+//! A *container* is such a namespace or CustomResourceDefinition. A second plan, back to the revision of the first, finds the objects.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +16,7 @@ use crate::undo::read::unless;
 use crate::undo::warnings::COLLECTOR_DELAY_MAX;
 use crate::undo::{Action, Change, Options, Plan, Target, Undo};
 
-/// Returns the changes that bring back what a container had at the revision of the plan. Its deletion must be canceled.
+/// Returns the changes that bring back what a container had at the revision of the plan. The caller has already canceled its deletion.
 pub(super) async fn find(
     call: &Call,
     plan: &Plan,
@@ -51,6 +53,7 @@ pub(super) async fn find(
         let was_intact = !version.is_deleting && !planned.contains(&change.id);
         change.action() == Action::Restore && was_intact && !is_replaceable
     });
+    // The garbage collector may still be at work on these deletions, and would delete restored dependents again.
     if !changes.is_empty() {
         tokio::time::sleep(second.collector_delay.min(COLLECTOR_DELAY_MAX)).await;
     }

@@ -3,6 +3,9 @@
 //! Before each write, the writer reads the object again, and `progress` decides whether the change is still needed and still
 //! safe. `order` sorts the changes, `value` has the bytes, and `store` writes them. If the undo has canceled the deletion
 //! of a namespace, `latecomers` and `wake` repair what this deletion has done meanwhile.
+//!
+//! A change is *open* if it must still be written. A *wave* is a group of changes after which the writer pauses for the controllers.
+//! A *container* is a namespace or a CustomResourceDefinition, and a *derived* object is one that a controller makes from its owner.
 
 mod latecomers;
 pub(super) mod order;
@@ -60,7 +63,7 @@ pub struct Written {
     pub revision: Revision,
     /// The objects of the plan that were not written after all.
     pub left_out: Vec<LeftOut>,
-    /// The same for people.
+    /// The objects of `left_out` with their reasons, as sentences for the user.
     pub warnings: Vec<String>,
 }
 
@@ -110,6 +113,7 @@ impl<'a> Writer<'a> {
         Ok(Written { revision: self.store.revision, left_out, warnings: warnings.describe() })
     }
 
+    /// If some objects are already written, adds to an error how far the undo has come and how to complete it.
     fn describe_interruption(&self, error: Error) -> Error {
         if self.store.writes == 0 {
             return error;
@@ -141,6 +145,7 @@ impl<'a> Writer<'a> {
         }
         self.write_stopping_pods(&changes).await?;
 
+        // These claims and Secrets were written before their owners, and so without their `ownerReferences`.
         changes.retain(Change::precedes_owners);
         // The garbage collector must have seen the owners before it sees a reference to them.
         if !changes.is_empty() {
@@ -149,6 +154,7 @@ impl<'a> Writer<'a> {
         for change in &changes {
             self.give_back_owners(change).await?;
         }
+        // The mark is the additional key by which `remex kube log` recognizes the writes of an undo.
         self.store.remove_mark().await
     }
 
@@ -167,6 +173,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
+    /// Writes a change if it is still open, and retries if its object changes between the read and the write.
     async fn write_one(&mut self, change: &Change) -> Result<(), Error> {
         for _ in 0..ATTEMPTS_MAX {
             let Some(open) = self.find_open(std::slice::from_ref(change)).await?.pop() else {
@@ -180,6 +187,8 @@ impl<'a> Writer<'a> {
     }
 
     /// Writes an object together with the bitmaps of its addresses. Returns false if one of them has changed meanwhile.
+    ///
+    /// In these bitmaps, the API server records the used cluster IPs and node ports.
     async fn try_write(&mut self, change: Change) -> Result<bool, Error> {
         let mut bitmaps = Vec::new();
         let reader = self.store.reader();
@@ -325,7 +334,8 @@ async fn read_again(reader: &Reader<'_>, change: &Change) -> Result<Option<Arc<V
 
 /// Returns why an open change must not be written after all.
 fn find_obstacle(change: &Change, skipped: &BTreeMap<ObjectId, String>) -> Option<String> {
-    // The garbage collector would delete the object, or the API server would release it.
+    // The garbage collector would delete an object without its owner. Kubernetes would release a volume or an address without its
+    // holder, which is its claim or its Service.
     let owners = if change.precedes_owners() { &[][..] } else { &change.owners };
     if let Some(reason) = owners.iter().chain(&change.holder).find_map(|id| skipped.get(id)) {
         return Some(reason.clone());

@@ -11,6 +11,9 @@
 //! - The API server deletes an old `IPAddress` that it sees before its Service, so a pause is between them. A running API server
 //!   reserves the address itself during this pause.
 //! - A webhook without its Pods can forbid the creation of these Pods, so it comes after everything else.
+//!
+//! A *definition* is a CustomResourceDefinition, and *container* stands for a namespace or a definition. *Puts* are the changes that
+//! do not delete. The *holder* of a volume is its claim, and that of an `IPAddress` or of hand-written Endpoints is the Service.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -107,6 +110,7 @@ pub(super) fn pause(wave: &[Change], write_time: Duration) -> Duration {
     PAUSE_MAX.min(PAUSE + write_time + time_for_dependents)
 }
 
+/// Returns the place of each put, before `waves` moves objects after their holders.
 fn places<'a>(puts: &[&'a Change]) -> Places<'a> {
     // The garbage collector looks an owner up, which needs its definition too.
     let mut needed_early = BTreeSet::new();
@@ -114,6 +118,7 @@ fn places<'a>(puts: &[&'a Change]) -> Places<'a> {
         needed_early.insert(owner.clone());
         needed_early.insert(ObjectId::definition(&owner.resource));
     }
+    // An object can be written late if it does not exist now, and no restored dependent needs it.
     let can_wait = |change: &Change| change.current.is_none() && !needed_early.contains(&change.id);
 
     let comes_last = |change: &Change| change.role().is_container() && can_wait(change);
@@ -139,7 +144,7 @@ fn places<'a>(puts: &[&'a Change]) -> Places<'a> {
         places.insert(&change.id, Place { wave: end, level: Level::Container });
     }
 
-    // Only then can Pods be created, so the webhooks need one more wave.
+    // Pods can be created only once their namespace exists, so the webhooks need one more wave.
     let has_workloads = puts.iter().any(|change| change.role().is_workload());
     for change in puts.iter().filter(|change| change.role() == Role::Extension && has_workloads) {
         places.insert(&change.id, Place { wave: end + 1, level: Level::default() });
@@ -175,6 +180,7 @@ fn rules<'a>(puts: &[&'a Change], comes_last: impl Fn(&Change) -> bool) -> Vec<R
     for change in puts {
         let id = &change.id;
         for owner in change.owners.iter().filter_map(|owner| restored.get(owner)) {
+            // A claim or a Secret is first written without its `ownerReferences`, so that it can come before its owner.
             if change.precedes_owners() {
                 rules.push(Rule { first: id, second: &owner.id, needs_pause: false });
             } else {
@@ -184,7 +190,8 @@ fn rules<'a>(puts: &[&'a Change], comes_last: impl Fn(&Change) -> bool) -> Vec<R
             }
         }
         for used in change.uses.iter().filter_map(|used| written.get(used)) {
-            // The user of an object can also be its owner. A kubelet waits for such an object, and for an encrypted one.
+            // A used object that must follow its owners gets no rule, because its user can be one of them. Nor does an encrypted
+            // one, which comes late. A kubelet waits for both.
             let can_be_early = used.owners.is_empty() || used.precedes_owners();
             if can_be_early && used.version().is_readable() {
                 rules.push(Rule { first: &used.id, second: id, needs_pause: false });

@@ -2,6 +2,8 @@
 //!
 //! A client of Kubernetes resumes its watch after the last resource version that it has seen. If objects shared a revision, a
 //! controller could miss some of them permanently.
+//!
+//! Each write also puts the *mark*, a key by which `remex kube log` recognizes the writes of an undo.
 
 use remex_model::auth::Verb;
 use remex_model::{
@@ -14,7 +16,8 @@ use crate::Registry;
 use crate::undo::newest_revision;
 use crate::undo::read::{Reader, Source};
 
-/// The largest command has a condition and a write for a Service and for three bitmaps, and the write of the mark.
+/// The largest command has a condition and a write for a Service and for the three bitmaps of used node ports and cluster IPs,
+/// and the write of the mark.
 const COMMAND_ITEMS_MAX: usize = 9;
 
 #[derive(Debug)]
@@ -32,13 +35,14 @@ pub(super) struct Store<'a> {
 /// The replacement of one key.
 pub(super) struct Replacement<'a> {
     pub(super) key: Key,
-    /// The write takes place only if the key still has this record.
+    /// The write takes place only if the key still has this record. For `None`, the key must be absent.
     pub(super) old: Option<&'a Record>,
     /// `None` deletes the key.
     pub(super) new: Option<Value>,
 }
 
 impl<'a> Store<'a> {
+    /// Starts at `revision`, and decides whether the writes include the mark.
     pub(super) async fn open(
         call: &Call,
         registry: &'a Registry,

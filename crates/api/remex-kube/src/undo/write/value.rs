@@ -10,6 +10,7 @@ const OWNERS: &[&str] = &["metadata", "ownerReferences"];
 
 /// Returns the value that a change puts, or `None` if it deletes the key.
 pub(super) fn of_change(change: &Change) -> Option<Value> {
+    // `earlier` is the version that the object gets back.
     let earlier = change.earlier.as_ref()?;
     let mut value = earlier.record.value.clone();
     if let Some(current) = &change.current

@@ -27,7 +27,7 @@ pub(super) async fn wake(
 ) -> Result<(), Error> {
     let mut stalled = find_stalled(store, registry, namespace).await?;
     stalled.retain(|version| !matches!(version.role(), Role::Deployment | Role::StatefulSet));
-    // The garbage collector deletes the dependents of an absent object. Data is worth more than five minutes.
+    // The garbage collector deletes the dependents of an absent object, so an owner of data stays and waits the five minutes.
     let with_data = find_owners_of_data(store, registry, namespace).await?;
     stalled.retain(|version| version.uid.as_ref().is_none_or(|uid| !with_data.contains(uid)));
     // The history of a DaemonSet is among these dependents too, and is simply written again.
@@ -50,6 +50,7 @@ pub(super) async fn wake(
         store.replace(vec![Replacement { key: registry.key(&version.id), old: None, new }]).await?;
     }
 
+    // Deployments and StatefulSets are only written again, with the same value.
     for version in find_stalled(store, registry, namespace).await? {
         if matches!(version.role(), Role::Deployment | Role::StatefulSet) {
             let new = Some(version.record.value.clone());
@@ -110,6 +111,7 @@ async fn find_owners_of_data(
     Ok(owners)
 }
 
+/// Returns the ControllerRevisions of these owners, in which a DaemonSet keeps its earlier templates.
 async fn find_history(
     store: &Store<'_>,
     registry: &Registry,

@@ -1,4 +1,6 @@
 //! The arguments of `remex kube undo`: how they become a request, and how they become the commands that it suggests.
+//!
+//! An *entry* is a revision in the output of `remex kube log`. An undo takes back either one entry, or all changes since a moment.
 
 use std::time::Duration;
 
@@ -94,7 +96,7 @@ pub(super) struct Arguments {
 
 impl Arguments {
     pub(super) fn check(options: Undo) -> Result<Self, Failure> {
-        // No kind is a number.
+        // No kind has a number as its name, so a number is a revision.
         let entry = options.objects.first().and_then(|word| word.parse::<u64>().ok());
         let words = if entry.is_some() { &options.objects[1..] } else { &options.objects[..] };
         let objects = options.content.restrict(options.scope.select(words)?);
@@ -125,6 +127,7 @@ impl Arguments {
         (!self.options.except.is_empty()).then_some(list)
     }
 
+    /// Returns the request for a dry run. With `--from-backup`, it reads the backup and includes the objects that the undo can need.
     pub(super) async fn preview_body(&self, globals: &Globals) -> Result<Value, Failure> {
         let Self { options, objects, entry } = self;
         let mut body = json!({
@@ -219,6 +222,8 @@ impl Arguments {
     }
 
     /// Returns the arguments that take the undo back.
+    ///
+    /// For an entry, the user has selected no objects, so the selection comes from `reversal`, which the node has sent.
     pub(super) fn reverse(&self, reversal: &Reversal) -> String {
         let mut command = match self.entry {
             None => self.select_again(),
@@ -240,6 +245,7 @@ impl Arguments {
         command.finish()
     }
 
+    /// Returns the arguments with which the user has selected the objects.
     fn select_again(&self) -> CommandLine {
         let mut command = CommandLine { words: self.options.objects.clone() };
         command.switch("-A", self.options.scope.all_namespaces);

@@ -1,4 +1,4 @@
-//! `remex kube undo`: gives objects their earlier state, or takes back one entry of the log.
+//! `remex kube undo`: gives objects their earlier state, or takes back one *entry*, which is a revision in `remex kube log`.
 //!
 //! The node does the work. The command asks it for a preview, shows that, sends the same request again to write exactly these
 //! objects, and then watches the workloads.
@@ -119,8 +119,9 @@ impl Run<'_> {
         if will_ask { Ok(others) } else { Err(self.explain_refusal(refusal)) }
     }
 
+    /// Sends the request of the preview again, now to write its changes. `what` describes them for the progress message.
     async fn write(&mut self, preview: &Undone, what: &str) -> Result<Response, Failure> {
-        // An age would name a later revision by now.
+        // An age such as `--to 10m` would name a later revision by now, so the request gets the revision of the preview.
         if self.arguments.entry.is_none() {
             self.body["to"] = preview.to.into();
         }
@@ -141,6 +142,7 @@ impl Run<'_> {
         })
     }
 
+    /// Reports a preview without changes. It fails if the user has named an object or an entry, and objects are left out.
     fn report_no_change(
         &self,
         response: &Response,
@@ -193,11 +195,14 @@ impl Run<'_> {
         watched.conclude(self.globals)
     }
 
+    /// Prints the response for `--output json`, and otherwise the text.
     fn report(&self, response: &Response, text: &str) -> Result<(), Failure> {
         if self.is_json { output::document(&response.body) } else { output::line(text) }
     }
 
     /// Each request has a new client, so that the time in which the user confirms does not count for `--timeout`.
+    ///
+    /// The outer error means that no client could be opened, and the inner one that the request has failed.
     async fn send(
         &self,
         call: fn(&Value) -> Call,
@@ -209,6 +214,7 @@ impl Run<'_> {
         Ok(requester.send_within(&call(&self.body), timeout).await)
     }
 
+    /// Gives a conflict its exit code, and a hint with the command that skips the conflicting objects.
     fn explain_refusal(&self, error: Error) -> Failure {
         if !is_conflict(&error) {
             return error.into();

@@ -12,6 +12,8 @@ use crate::terminal::output::{self, counted};
 const RESTORED_SHOWN_MAX: usize = 40;
 
 /// A preview or a result. An older node does not send the lists that have a default.
+///
+/// `to` is the revision whose state the objects get, and `count` is the number of changes, of which `objects` can list fewer.
 #[derive(Deserialize)]
 pub(super) struct Undone {
     pub(super) to: u64,
@@ -29,6 +31,7 @@ pub(super) struct Undone {
     pub(super) undo: Option<Reversal>,
 }
 
+/// The number of objects with one action and one kind.
 #[derive(Deserialize)]
 struct Count {
     action: String,
@@ -48,11 +51,13 @@ struct UndoneObject {
     action: String,
     #[serde(flatten)]
     name: Named,
+    /// Why the undo includes an object that the user has not selected.
     reason: Option<String>,
     diff: Option<ObjectDifference>,
 }
 
-/// The request that takes an undo back. Only the undo of an entry has the fields that select objects.
+/// The request that takes an undo back. It has the fields that select objects only if that undo was of one entry, which is a
+/// revision in `remex kube log`.
 #[derive(Deserialize)]
 pub(super) struct Reversal {
     pub(super) to: u64,

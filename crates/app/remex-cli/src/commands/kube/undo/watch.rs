@@ -19,7 +19,7 @@ use crate::terminal::shell;
 
 /// Enough for the old Pods to stop, which takes 30 seconds by default, and for the new ones to start.
 const WAIT_DEFAULT: Duration = Duration::from_secs(90);
-/// A container without a probe is ready at its start, even if it crashes a moment later.
+/// All objects must stay ready this long, because a container without a probe is ready at its start, even if it then crashes.
 const STEADY_TIME: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -28,6 +28,7 @@ const OBJECTS_PER_REQUEST: usize = 24;
 /// Above this number, the ready objects are only counted.
 const READY_SHOWN_MAX: usize = 40;
 
+/// The response to a request for the readiness of some objects.
 #[derive(Deserialize)]
 struct Page {
     lacks_nodes: bool,
@@ -66,6 +67,7 @@ pub(super) struct Watched {
     end: End,
 }
 
+/// Polls the workloads until all have been ready for `STEADY_TIME`, the time is up, or waiting is useless.
 pub(super) async fn watch(
     workloads: &[Named],
     arguments: &Arguments,
@@ -84,11 +86,12 @@ pub(super) async fn watch(
     let progress = spinner("checking the workloads".to_owned(), globals);
     while !workloads.is_empty() {
         watched.end = match watched.poll(&arguments.objects, globals).await {
+            // The cluster lacks Nodes. With an explicit `--wait`, the watch goes on anyway.
             Ok(true) if wait.is_none() => End::LacksNodes,
             Ok(_) => End::Watched,
             Err(failure) => End::Unseen(failure),
         };
-        // A node that restarts must not end the watch, but a missing permission stays missing.
+        // A Remex node that restarts must not end the watch, but a missing permission stays missing.
         let is_hopeless = match &watched.end {
             End::Unseen(failure) => failure.exit == Exit::Denied,
             End::LacksNodes => true,

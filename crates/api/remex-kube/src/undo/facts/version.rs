@@ -183,6 +183,13 @@ impl Version {
         !self.owners.is_empty()
     }
 
+    /// Returns whether this is a StatefulSet that gives the name of a claim to one of its replicas.
+    pub(in crate::undo) fn has_claim(&self, claim: &ObjectId) -> bool {
+        let mut numbers =
+            self.claim_prefixes.iter().filter_map(|prefix| claim.name.strip_prefix(prefix));
+        numbers.any(|number| number.parse::<u32>().is_ok())
+    }
+
     /// Returns the UID of the owner that manages this object.
     pub(in crate::undo) fn controller(&self) -> Option<&String> {
         let controller = self.owners.iter().find(|owner| owner.is_controller)?;

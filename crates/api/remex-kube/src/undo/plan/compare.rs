@@ -196,10 +196,7 @@ impl Planner<'_> {
         }
         let sets =
             self.current.all(Resource::new("apps", "statefulsets"), id.namespace.clone()).await?;
-        Ok(sets
-            .iter()
-            .flat_map(|set| &set.claim_prefixes)
-            .any(|prefix| id.name.starts_with(prefix)))
+        Ok(sets.iter().any(|set| set.has_claim(id)))
     }
 }
 

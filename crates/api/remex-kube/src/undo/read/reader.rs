@@ -176,12 +176,7 @@ impl<'a> Reader<'a> {
                 .keys()
                 .filter(|id| id.resource == claims && id.namespace == namespace);
             candidates.extend(deleted.cloned());
-            for id in candidates {
-                let is_number = |suffix: &str| suffix.parse::<u32>().is_ok();
-                if id.name.strip_prefix(prefix).is_some_and(is_number) {
-                    used.push(id);
-                }
-            }
+            used.extend(candidates.into_iter().filter(|id| version.has_claim(id)));
         }
         Ok(used)
     }

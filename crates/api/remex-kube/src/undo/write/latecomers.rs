@@ -51,7 +51,8 @@ pub(super) async fn find(
         // The controllers start new Pods.
         let is_replaceable = version.is_derived() && change.role() == Role::Pod;
         let was_intact = !version.is_deleting && !planned.contains(&change.id);
-        change.action() == Action::Restore && was_intact && !is_replaceable
+        let is_wanted = was_intact && !plan.selection.excepts(&change.id);
+        change.action() == Action::Restore && is_wanted && !is_replaceable
     });
     // The garbage collector may still be at work on these deletions, and would delete restored dependents again.
     if !changes.is_empty() {

@@ -24,17 +24,17 @@ use crate::terminal::shell;
 /// Give objects their earlier state, or take back one entry of the log
 #[derive(Debug, Args)]
 #[command(after_help = "\
-With a REVISION from `remex kube log`, it takes back this change and its consequences, and keeps later
-changes. With --to, it restores deleted and changed objects, and deletes newer ones. It adds what they
-need, and leaves out what the API server could not read. Without -n or -A, it selects in the namespace
-default.
+With a REVISION from `remex kube log`, it takes back this change and its consequences, and keeps
+later changes. With --to, it restores deleted and changed objects, and deletes newer ones. It adds
+what they need, and leaves out what the API server could not read. Without -n or -A, it selects in
+the namespace default.
 
-The command shows the objects, asks for confirmation, writes only these objects, and then watches the
-workloads. Without a terminal, --yes is required. Admission and RBAC of Kubernetes are bypassed.
+The command shows the objects, asks for confirmation, writes only these objects, and then watches
+the workloads. Without a terminal, --yes is required. Admission and RBAC are bypassed.
 
 Exit code 3 if there is no such object or the history does not go back so far, 4 if a name or an
-address has been taken or an object has changed, or if the named object is left out, 7 if the undo
-was interrupted, 8 if a workload is not ready in time, 9 if not confirmed.
+address has been taken, an object has changed or the named object is left out, 7 if the undo was
+interrupted, 8 if a workload is not ready in time, 9 if not confirmed.
 Output formats: value (default), json (the object of the API).
 
 Examples:

@@ -89,7 +89,11 @@ pub(super) async fn watch(
             // The cluster lacks Nodes. With an explicit `--wait`, the watch goes on anyway.
             Ok(true) if wait.is_none() => End::LacksNodes,
             Ok(_) => End::Watched,
-            Err(failure) => End::Unseen(failure),
+            Err(failure) => {
+                // What was ready before the failure may no longer be.
+                watched.states = workloads.iter().map(unseen).collect();
+                End::Unseen(failure)
+            }
         };
         // A Remex node that restarts must not end the watch, but a missing permission stays missing.
         let is_hopeless = match &watched.end {

@@ -44,6 +44,8 @@ enum Cause {
     /// With the path of the field.
     ImmutableField(String),
     NoRollout,
+    /// Deleting the Pods of a paused Deployment does not help, because the bad ReplicaSet would replace them.
+    Paused,
     /// A StatefulSet waits for its broken Pod forever, even if the template that has broken it is gone.
     BrokenPod,
 }
@@ -61,6 +63,7 @@ impl Cause {
                 format!("has the immutable field {field}, whose change does not reach running Pods")
             }
             Self::NoRollout => "does not replace its Pods when its template changes".to_owned(),
+            Self::Paused => "is paused".to_owned(),
             Self::BrokenPod => "does not replace a Pod that is not ready".to_owned(),
         }
     }
@@ -217,7 +220,9 @@ impl Running {
             return Some((Cause::ImmutableField(field), pods));
         }
         if !TemplateChange::of(change)?.rolls_out {
-            return Some((Cause::NoRollout, pods));
+            let cause =
+                if change.role() == Role::Deployment { Cause::Paused } else { Cause::NoRollout };
+            return Some((cause, pods));
         }
         if change.role() != Role::StatefulSet {
             return None;
@@ -261,7 +266,13 @@ impl Running {
         let namespace = id.namespace.as_deref().unwrap_or_default();
         let command = match cause {
             Cause::ImmutableObject => self.command_to_stop_and_start(namespace, pods),
-            _ => command_to_delete(namespace, pods),
+            Cause::Paused if is_safe_in_a_shell(&id.name) => {
+                Some(format!("kubectl rollout resume -n {namespace} {id}"))
+            }
+            Cause::Paused => None,
+            Cause::ReadOnce | Cause::ImmutableField(_) | Cause::NoRollout | Cause::BrokenPod => {
+                command_to_delete(namespace, pods)
+            }
         };
         if let Some(command) = command
             && is_safe_in_a_shell(namespace)

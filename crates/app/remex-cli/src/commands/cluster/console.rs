@@ -15,7 +15,8 @@ use crate::terminal::shell;
 #[derive(Debug, Args)]
 #[command(after_help = "\
 For a cluster that a browser cannot reach by itself, such as one that requires client certificates.
-The command prints a link, and passes the requests of the browser to the nodes until you press Ctrl-C.
+The command prints a link, and passes the requests of the browser to the nodes until you press
+Ctrl-C.
 
 It listens only on 127.0.0.1, and refuses other web sites. The link has a new secret at each start,
 and gives all your permissions. Paste it into the browser, because other users can see the

@@ -26,10 +26,11 @@ const PAGE_KEYS: usize = 1000;
 Without FROM, shows the last change. Without TO, compares FROM with the current state. Each is a
 revision such as 41, an age such as 10m, or a time such as 14:05, yesterday or 2026-12-24T18:00.
 
-With --with, the other key or prefix is the new side, and both are current unless FROM or TO is given.
-Keys under two prefixes belong together if the rest of their names is equal.
+With --with, the other key or prefix is the new side, and both are current unless FROM or TO is
+given. Keys under two prefixes belong together if the rest of their names is equal.
 
-JSON and objects of Kubernetes are compared by path, text by line, and other bytes by size and SHA-256.
+JSON and objects of Kubernetes are compared by path, text by line, and other bytes by size and
+SHA-256.
 
 Exit code 3 if the key does not exist and has no history, or if FROM or TO is not in the history.
 With --with, it is 3 if one of the two keys does not exist, or if both prefixes are empty.

@@ -39,8 +39,9 @@ A key gets its earlier lease if that still exists, and loses its lease if it had
 prefix, a deleted key whose lease has ended is not restored. Locks never change. A warning names
 each key that cannot get its earlier state.
 
-Exit code 1 if only the lease of the key differs and must stay, 3 if the key is unknown, the history
-does not go back so far or the backup has none of the keys, 4 if a key has changed, 9 if not confirmed.
+Exit code 1 if only the lease of the key differs and must stay, 3 if the key is unknown, the
+history does not go back so far or the backup has none of the keys, 4 if a key has changed, 9 if
+not confirmed.
 Output formats: value (default), json (the object of the API).
 
 Examples:

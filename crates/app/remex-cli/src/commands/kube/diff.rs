@@ -16,11 +16,12 @@ use crate::terminal::output::{self, Format};
 #[command(
     override_usage = "remex kube diff [OPTIONS] [KIND[/NAME]] [FROM [TO]]",
     after_help = "\
-Without FROM, shows the last change of the log. Without TO, compares FROM with the current state. Each is a
-revision such as 41, an age such as 10m, or a time such as 14:05, yesterday or 2026-12-24T18:00.
+Without FROM, shows the last change of the log. Without TO, compares FROM with the current state.
+Each is a revision such as 41, an age such as 10m, or a time such as 14:05, yesterday or
+2026-12-24T18:00.
 
-Exit code 3 if the object or the namespace does not exist and has no history, or if FROM or TO is not
-in the history.
+Exit code 3 if the object or the namespace does not exist and has no history, or if FROM or TO is
+not in the history.
 Output formats: value (default, text), ndjson (one object per line), json, name.
 
 Examples:

@@ -24,9 +24,9 @@ const TERMINAL_CHANGES: usize = 100;
 #[command(after_help = "\
 Lists the changes newest first, in local time. Without -n or a NAME, it covers the whole cluster.
 
-A terminal shows the last 100 rows, unless --limit is given. It folds the changes of controllers into
-the change that caused them, so a rollout or a deleted namespace is one row, which
-`remex kube undo REVISION` takes back. With --all, as JSON, and in a pipe, each change has a row.
+A terminal shows the last 100 rows, unless --limit is given. It folds the changes of controllers
+into the change that caused them, so a rollout or a deleted namespace is one row, which `remex kube
+undo REVISION` takes back. With --all, as JSON, and in a pipe, each change has a row.
 
 With --follow, the oldest change comes first. The command begins with the last 10, unless --since
 or --limit is given, and runs until Ctrl-C or the end of --timeout.
@@ -34,7 +34,8 @@ or --limit is given, and runs until Ctrl-C or the end of --timeout.
 MANAGER is the field manager, such as helm or kubectl-edit, or undo. Kubernetes records none for a
 deletion.
 
-WHEN is a revision such as 41, an age such as 10m, or a time such as 14:05, yesterday or 2026-12-24T18:00.
+WHEN is a revision such as 41, an age such as 10m, or a time such as 14:05, yesterday or
+2026-12-24T18:00.
 
 Exit code 3 if the object or the namespace does not exist and has no history.
 Output formats: table (default on a terminal, and with -p), ndjson (default otherwise), json, name.

@@ -274,7 +274,8 @@ impl Dispatch {
                 let response = this.handle(&plan, head, body, call, &connection).await;
                 return memory.attach(response);
             }
-            // A job may continue in a task after its response. It then keeps the reservation, through the head.
+            // A job is a request whose handler can keep much more data than its body, such as an undo. It may continue in a task
+            // after its response, and then keeps the reservation, through the head.
             let memory = Arc::new(memory);
             head.extensions.insert(Arc::clone(&memory));
             let response = this.handle(&plan, head, body, call, &connection).await;

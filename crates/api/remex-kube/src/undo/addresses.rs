@@ -105,12 +105,15 @@ struct Move {
 fn moves(change: &Change) -> Vec<Move> {
     let none = BTreeSet::new();
     let old = change.current.as_ref().map_or(&none, |service| &service.addresses);
+    // An undo writes the earlier version, so that is the new one.
     let new = change.earlier.as_ref().map_or(&none, |service| &service.addresses);
     let differing = old.symmetric_difference(new);
     differing.map(|address| Move { address: *address, is_taken: new.contains(address) }).collect()
 }
 
 /// Returns the Services that cannot be written, because another Service has one of their addresses.
+///
+/// Only the current state counts, even if `changes` also deletes that other Service.
 pub(super) async fn conflicts(
     current: &mut Reader<'_>,
     changes: &[Change],

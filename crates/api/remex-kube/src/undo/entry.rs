@@ -78,6 +78,7 @@ pub(super) async fn find_goal(
     {
         goal.selection.release = Some(release);
         goal.to = before(operation.start);
+        // The planner keeps what has changed after `entry`. Without one, the objects get their whole state at `to`.
         goal.entry = operation.end;
         return Ok((goal, newest));
     }
@@ -123,7 +124,7 @@ async fn find_deletions(
 }
 
 /// Returns the changes between two revisions that are not older than a time, as far as the caller may read them. It stops
-/// after [`OBJECTS_MAX`] changes in each part of the registry.
+/// after [`OBJECTS_MAX`] changes in each range that it reads.
 async fn read_changes(
     call: &Call,
     registry: &Registry,
@@ -132,7 +133,8 @@ async fn read_changes(
     since_ms: u64,
 ) -> Result<Vec<PastChange>, Error> {
     let readable = Source::Store(call).readable(registry.range()).await?;
-    // The parts have histories of different lengths, so each needs a read of its own.
+    // The expendable folders (events, leases and Nodes) can have shorter histories than the ranges between them, so each
+    // of these ranges needs a read of its own.
     let parts: Vec<KeyRange> =
         readable.iter().flat_map(|range| registry.split(range)).map(|(_, part)| part).collect();
     let mut changes = Vec::new();

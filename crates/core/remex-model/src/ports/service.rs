@@ -97,7 +97,8 @@ pub trait Service: fmt::Debug + Send + Sync + 'static {
     /// [`ErrorCode::Overloaded`] if the store has too many requests for too long.
     fn wait_for_capacity<'a>(&'a self, context: &'a Context<'a>) -> ResultFuture<'a, ()>;
 
-    /// Records that an API has refused a valid request, so that operators can see it. Only root gets `detail`.
+    /// Records that an API has refused a valid request, so that operators see it in the metrics and in `remex doctor`.
+    /// Only the user root is shown `detail`.
     fn record_refusal(&self, _cause: RefusalCause, _detail: &str) {}
 
     /// Reads a page of all leases, or one lease with its keys.
@@ -171,7 +172,10 @@ pub trait Service: fmt::Debug + Send + Sync + 'static {
     }
 
     /// Returns the revision at which a client of etcd can read and watch again after [`ErrorCode::Compacted`] has ended a
-    /// watch. `first_stored` is the revision in that error, which may not exist yet.
+    /// watch. etcd's API sends it as `compact_revision` in the response that cancels the watch.
+    ///
+    /// `first_stored` is the revision in that error: the first one whose changes a watch can get. The client cannot always
+    /// use it, because it may not be written yet, be in a gap of revisions, or precede the compaction mark of etcd's API.
     ///
     /// # Errors
     /// Fails while the node replaces its state.
@@ -189,7 +193,8 @@ pub trait Service: fmt::Debug + Send + Sync + 'static {
         Ok(())
     }
 
-    /// Returns the stored values of the settings that are a [`Setting`](crate::Setting).
+    /// Returns the stored values of the settings that are a [`Setting`](crate::Setting). That enum gets no further variants,
+    /// so newer settings are only in `cluster_settings`.
     ///
     /// # Errors
     /// See [`ErrorCode`].

@@ -9,6 +9,8 @@
 //! - The store has one history, and a prefix with limits of its own has another. Each knows its size and its oldest
 //!   readable revision. The engine removes the rows before that revision later, during its compaction.
 //! - An [`expendable`] folder, such as that of the heartbeats of Kubernetes, is a prefix whose history is dropped first.
+//!   A *root* is the prefix below which an API server has these folders. A *mixed* folder, that of the Nodes, has both
+//!   heartbeats and changes that matter to people.
 //! - How much history remains is a decision of each node. So it is not a part of the state hash (`meta.digest`), by which
 //!   the members check that they have equal data.
 
@@ -174,6 +176,7 @@ impl Tables {
             }
         }
         if new.is_some_and(|record| record.value.bytes.len() > Limits::VALUE_BYTES_CEILING) {
+            // The limits cannot show that the store has had such a value, because they can fall, and differ between nodes.
             self.meta.has_huge_values = true;
         }
         self.usage.replace(key, old, new);
@@ -211,10 +214,12 @@ impl Tables {
         let lines = &buffer.log[first_line..];
         let folder_of = |line: &ChangeLine| expendable.folder_of(&line.key);
         // A stamp stays as long as the history of the store, even if the folder of its revision has dropped the changes.
+        // That happens only while some folder has a shorter history than the store, which `is_shortened` tells.
         let outlives_changes =
             expendable.is_shortened && lines.iter().all(|line| folder_of(line).is_some());
         if outlives_changes {
-            // Heartbeats are so frequent that they share stamps. A mixed folder also has changes that matter to people.
+            // A dropped heartbeat must leave almost nothing behind, so those of one second share a stamp (decision 020). Only
+            // puts can, because their records have the exact time and the user. Revisions of a mixed folder keep exact stamps.
             let is_heartbeat = |line: &ChangeLine| {
                 line.kind == ChangeKind::Put
                     && folder_of(line).is_some_and(|folder| !folder.is_mixed)
@@ -222,7 +227,7 @@ impl Tables {
             if lines.iter().all(is_heartbeat) && self.stamps.share(buffer, &self.meta) {
                 return;
             }
-            // The folder will not account for this row, so it counts for the store.
+            // The row of this stamp will remain after the folder has dropped the changes, so its size counts for the store.
             self.meta.history.add(STAMP_ROW_BYTES);
         }
         self.stamps.add(buffer, &self.meta, user_id);
@@ -280,6 +285,7 @@ impl Tables {
         self.settings.update(retention.history_bytes_max, |history, retention| {
             history.advance(revision, time_ms, retention)
         });
+        // A prefix whose limits were removed keeps its own history until that of the store reaches back no further.
         self.settings.forget_prefixes(self.meta.history.oldest());
         self.update_sizes();
     }

@@ -237,6 +237,7 @@ impl Executed {
         range: &KeyRange,
         query: &Query,
     ) -> Selection {
+        // The stored result of a repeated request has no page, so its range is read afterwards too.
         if let Some(OperationResult::Read(Some(page))) = result
             && !page.more
         {
@@ -278,7 +279,7 @@ fn written(result: Option<OperationResult>) -> (u64, Option<Record>) {
     match result {
         Some(OperationResult::Write(WriteResult::Put { previous, .. })) => (1, previous),
         Some(OperationResult::Write(WriteResult::Deleted { count, previous })) => (count, previous),
-        // A put that keeps its lease is inside a transaction.
+        // A put that keeps its lease is inside a transaction, which checks that the key still has the lease that was read.
         Some(OperationResult::Write(WriteResult::Transaction(mut inner))) => {
             written(inner.results.pop())
         }

@@ -130,7 +130,8 @@ impl EtcdMember {
     /// Returns the keys, leases and accounts after the last entry of the log.
     ///
     /// # Errors
-    /// Fails if the database is damaged, or if only etcd can apply an entry.
+    /// Fails if the database is damaged, or if only etcd can apply an entry, because it concerns users and permissions or has
+    /// an unknown kind.
     pub fn read_state(&self) -> io::Result<EtcdSnapshot> {
         let file = self.file.try_clone().map_err(in_file(&self.database))?;
         let mut state = EtcdSnapshot::read(file).map_err(in_file(&self.database))?;

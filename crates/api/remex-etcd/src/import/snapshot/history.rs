@@ -3,6 +3,9 @@
 //! The history has two parts. The changes up to [`EtcdSnapshot::newest_stored`] are rows of the database, and are read
 //! from the file each time. The later ones come from the replay of etcd's log, and are in memory.
 //!
+//! An adoption copies the keys as they were at one revision, and then *repeats* each later revision as a write. The *place* of
+//! a current key has its position in the file and its metadata.
+//!
 //! These methods return the types of Remex, while the rest of the module uses those of etcd.
 
 use std::io;
@@ -61,6 +64,8 @@ impl EtcdSnapshot {
     }
 
     /// Returns the revision after which all changes can be repeated.
+    ///
+    /// A *break* is a revision that Remex cannot repeat, because etcd lacks rows for it or because it is too large.
     pub fn oldest(&self) -> Revision {
         revision(self.breaks.last.max(self.compacted))
     }
@@ -83,7 +88,8 @@ impl EtcdSnapshot {
         self.places.get(key).map(|place| KeyOutline::of(key, place))
     }
 
-    /// Leaves a key out of [`EtcdSnapshot::outlines`] and [`EtcdSnapshot::current`].
+    /// Leaves a key out of [`EtcdSnapshot::outlines`] and [`EtcdSnapshot::current`]. An adoption skips the keys that an
+    /// earlier run has already copied.
     pub fn skip(&mut self, key: &[u8]) {
         self.places.remove(key);
     }
@@ -93,7 +99,8 @@ impl EtcdSnapshot {
         self.records().map(|record| record.map(to_change))
     }
 
-    /// Reads the changes of the newest revision, or returns `None` if they are too many for one step.
+    /// Reads the changes of the newest revision, or returns `None` if they are too many or too large for one step of an
+    /// import. `bytes_max` limits the sum of their values.
     pub fn last_changes(&self, bytes_max: usize) -> io::Result<Option<Vec<ImportedChange>>> {
         let Some(keys) = self.last_changed_keys() else { return Ok(None) };
         // The size is checked before any value is read. A deleted key has no place.
@@ -160,11 +167,12 @@ impl EtcdSnapshot {
                 return Ok(ControlFlow::Break(()));
             }
             let mut change = decode_change(row)?;
-            // The current keys have lost these leases too, and repeating the history must lead to those keys.
+            // A key whose lease does not exist never expires in etcd, so the current keys were read without such leases.
+            // Repeating the history must lead to those keys.
             if self.missing_leases.contains(&change.lease) {
                 change.lease = 0;
             }
-            // A row without a key only carries its revision.
+            // A row without a key only carries its revision. A restore with `--bump-revision` adds one, for example.
             if !change.key.is_empty() {
                 visit(to_change(change))?;
             }

@@ -99,7 +99,9 @@ pub struct EtcdSnapshot {
     inserted: BTreeMap<Bytes, KeyValue>,
     /// The changes that come from the log, in order. A delete has the version 0.
     logged: Vec<KeyValue>,
+    /// The keys that the last revision has changed.
     last_change: LastChange,
+    /// The last revision that an adoption cannot repeat as a write. The adopted history cannot begin before it.
     breaks: Breaks,
     /// The leases that current keys name, but that do not exist. etcd keeps such keys forever.
     missing_leases: BTreeSet<i64>,

@@ -31,7 +31,7 @@ pub struct EtcdVersions {
     file: File,
     /// The changes of each key, oldest first.
     versions: BTreeMap<Box<[u8]>, Vec<Version>>,
-    /// See [`EtcdSnapshot::missing_leases`].
+    /// Keys with these leases are returned without a lease. See [`EtcdSnapshot::missing_leases`].
     missing_leases: BTreeSet<i64>,
     oldest: Revision,
     newest: Revision,

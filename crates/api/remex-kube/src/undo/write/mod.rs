@@ -145,7 +145,8 @@ impl<'a> Writer<'a> {
         }
         self.write_stopping_pods(&changes).await?;
 
-        // These claims and Secrets were written before their owners, and so without their `ownerReferences`.
+        // These claims and Secrets were written before their owners, whose controllers would otherwise have created empty claims
+        // and new passwords. So they still lack their `ownerReferences`.
         changes.retain(Change::precedes_owners);
         // The garbage collector must have seen the owners before it sees a reference to them.
         if !changes.is_empty() {

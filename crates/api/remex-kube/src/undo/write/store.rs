@@ -78,6 +78,7 @@ impl<'a> Store<'a> {
             let test = old.map_or(Predicate::Absent, |old| Predicate::Revision(old.mod_revision));
             command.conditions.push(Condition { key: key.clone(), test });
             command.writes.push(match new {
+                // The lease 0 means that the key does not expire.
                 Some(value) => Write::Put { key, value, lease: 0 },
                 None => Write::Delete { key },
             });

@@ -1,7 +1,7 @@
 //! Reads the result of a conversion back, and compares it with etcd.
 //!
-//! The swap only compares a sum of the keys, which is computed while they are written. A rehearsal has the time to prove
-//! that the engine also returns every key as etcd has it.
+//! The swap, which is the first start after etcd has stopped, only compares a sum of the keys that is computed while they are
+//! written. A rehearsal (`--check` or `--prepare`) has the time to prove that the engine also returns every key as etcd has it.
 
 use std::io;
 

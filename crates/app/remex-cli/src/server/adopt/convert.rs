@@ -12,6 +12,8 @@
 //!
 //! An earlier run may have prepared a part, so each phase does only what the conversion still lacks. The conversion
 //! gets its changes in *steps* ([`Import`]), and writes to the disk only between two steps.
+//!
+//! A *conversion* is the engine of the future node while it is filled. The *swap* is the first start after etcd has stopped.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -103,6 +105,7 @@ impl Converter {
             self.advance(etcd, etcd.oldest(), progress)?;
         }
         before_log(&mut self.conversion)?;
+        // From here on, changes stay in memory.
         self.conversion.hold();
         self.advance(etcd, etcd.newest(), &progress.silenced())?;
         Ok(self.conversion.key_sum())

@@ -1,7 +1,10 @@
 //! `--check` and `--prepare`: converts the data of etcd as the swap would, while etcd may still run.
 //!
-//! Both read the files of etcd, convert them, read the result back, and check the disk space. They run the code of the
-//! swap, so they find its errors while etcd still serves. They differ in where the result goes: see [`Rehearsal`].
+//! The *swap* is the first start of Remex on the directory of a stopped etcd. It builds the data directory of the node in
+//! `remex.new`, which is *unfinished* until the members have agreed.
+//!
+//! Both options read the files of etcd, convert them, read the result back, and check the disk space. They run the code of
+//! the swap, so they find its errors while etcd still serves. They differ in where the result goes: see [`Rehearsal`].
 //!
 //! A rehearsal must not harm the running etcd. So it holds no lock on etcd's files, leaves a reserve on the disk, and
 //! deletes its files after a failure.
@@ -226,7 +229,7 @@ impl Run<'_> {
         loop {
             let copy = tempfile::tempfile_in(folder).map_err(failed)?;
             let may_continue = || {
-                // The copy must not fill the disk on which etcd runs.
+                // The copy must not fill the disk on which etcd runs. The available bytes exclude the reserve, so 0 still leaves it.
                 if available_bytes(folder)? == 0 {
                     return Err(io::ErrorKind::StorageFull.into());
                 }
@@ -255,7 +258,8 @@ impl Run<'_> {
 
     /// Converts all keys. Those that are only in etcd's log stay in memory.
     fn convert(&self, engine: &Path, etcd: &EtcdSnapshot) -> io::Result<Conversion> {
-        // The swap should find no work left, so the rest is written and compacted now.
+        // This runs between the revisions of etcd's database and those of its log. The swap should find no work left, so the
+        // former are written and compacted now.
         let before_log = |conversion: &mut Conversion| {
             conversion.flush()?;
             conversion.merge()
@@ -274,6 +278,7 @@ impl Run<'_> {
         origin: &Origin,
     ) -> Result<Conversion, Failure> {
         let founding = Founding::rehearse(origin, &self.node).map_err(not_opened)?;
+        // `found` is the verb: it founds the cluster in memory, with the members, the leases and the accounts.
         let tables = self.adoption.found(&mut conversion, founding, etcd, &self.node)?;
         self.progress.say("reading the result back");
         let failed = |error: io::Error| self.adoption.not_converted(&error);

@@ -86,6 +86,7 @@ pub(super) async fn run(adoption: &Adoption, found: Found, server: &Server) -> R
 /// A final [`Decision`].
 enum Outcome {
     Create(Founding),
+    /// With the id under which the new cluster lists the data directory of this node.
     Join(remex_model::Incarnation),
     Excluded(String),
 }
@@ -168,7 +169,8 @@ async fn in_thread<T: Send + 'static>(
     tokio::task::spawn_blocking(move || work(&adoption, &node)).await.map_err(failed)?
 }
 
-/// Converts the database of this member, which has only committed writes. They count whichever member has the newest log.
+/// Converts the database of this member, which has only committed writes. So the result is valid, whichever member has the
+/// newest log.
 fn convert(
     adoption: &Adoption,
     node: &Config,

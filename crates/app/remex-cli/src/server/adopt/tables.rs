@@ -1,6 +1,7 @@
 //! Checks and converts what etcd has apart from its keys: leases, accounts and the limits that its data needs.
 //!
-//! These tables are small and have no history. So they are never prepared, and the swap reads them anew.
+//! These tables are small and have no history. So `--prepare` does not store them, and the swap, which is the first start after
+//! etcd has stopped, reads them anew.
 
 use remex::Config;
 use remex::offline::adoption::{Conversion, Founding, SmallTables};

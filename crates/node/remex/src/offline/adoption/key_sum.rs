@@ -4,7 +4,8 @@
 //! keys have the same sum, whichever steps have led there. That proves that a conversion equals its source, and that
 //! the members have equal conversions.
 //!
-//! Prepared data stores the sum, and members compare it, so the hash must not change between releases.
+//! A *conversion* is the data of another store in the format of Remex. One that `--prepare` has made in advance stores the sum,
+//! and members compare it, so the hash must not change between releases.
 
 use remex_model::{Key, Record, Revision};
 

@@ -93,7 +93,7 @@ impl Cluster {
             let detail = format!("the disk of {name} is full, and has no space for log entries");
             return Some(Obstacle::new(Cause::NoSpace, detail));
         }
-        // The main thread comes last, because it also stops when it waits for the log.
+        // The main thread, which is the driver, comes last, because it also stops when it waits for the log.
         let log_busy_since = *lock(&self.status.log_busy_since);
         let waits = self.status.read(|values| {
             [
@@ -248,7 +248,7 @@ impl Cluster {
     }
 }
 
-/// Returns whether the driver has handled no message for this time.
+/// Returns whether the driver has handled no message for this time. An idle driver still turns at each tick of the Raft clock.
 fn has_waited(values: &StatusValues, time: Duration) -> bool {
     let is_long_ago = |since: Instant| since.elapsed() >= time;
     values.turned_at.is_some_and(is_long_ago) || values.blocked_since.is_some_and(is_long_ago)

@@ -1,4 +1,4 @@
-//! One peer: its address, its last status message, and the connections to it.
+//! One peer: its address, its last status message (`Vitals`), and the connections to it.
 //!
 //! Two nodes have two connections: each sends its messages over the one that it has opened. Tasks own the sockets,
 //! so a [`Peer`] only has a signal for each connection, which tells the task to close it.

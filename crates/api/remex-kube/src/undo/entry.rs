@@ -64,8 +64,8 @@ pub(super) async fn find_goal(
             registry.prefix()
         )));
     };
-    if objects.len() >= OBJECTS_MAX {
-        let detail = format!("revision {revision} has changed {OBJECTS_MAX} objects or more");
+    if changes.len() >= OBJECTS_MAX {
+        let detail = format!("revision {revision} has changed {OBJECTS_MAX} keys or more");
         return Err(Error::new(ErrorCode::RequestTooLarge, detail)
             .hint("select a namespace, and undo it to the revision before"));
     }

@@ -3,6 +3,9 @@
 //! gRPC and the JSON gateway both find their calls in [`RPCS`], so they cannot differ. A row such as
 //! `unary!(PUT, kv::put, Write).with_values()` names the method of etcd's protocol, the function that serves it, and the
 //! [`Access`] that its caller needs. The calls after it set the other fields of [`Rpc`].
+//!
+//! `Read`, `Write`, `ReadWrite` and `AnyPermission` need that permission for some key, `User` needs valid credentials, and `Root`
+//! the role root.
 
 use futures_util::future::BoxFuture;
 use remex_server::{Access, Class};
@@ -37,23 +40,24 @@ pub(super) struct Rpc {
     /// Its paths in the JSON gateway.
     pub(super) gateway: &'static [&'static str],
     pub(super) function: Function,
-    /// The route in the metrics. The native API has the same labels.
+    /// The name under which the metrics of requests group this call. The native API has the same labels for its routes.
     pub(super) label: &'static str,
     /// What the caller needs, whatever its message is. The function still checks the permissions for the keys.
     pub(super) access: Access,
     /// Whether a learner serves the call. As in etcd, it refuses most, and clients then use another member.
     pub(super) is_on_learner: bool,
-    /// Whether the request may be as long as the limit of the cluster allows.
+    /// Whether the request can carry values, and so may be as long as the limit of the cluster allows. Others have a small limit.
     pub(super) has_values: bool,
-    /// Whether the request is a transaction, whose items need much more memory than their encoding.
+    /// Whether the request is a transaction, whose items (comparisons and operations) need much more memory than their encoding.
     pub(super) has_items: bool,
     /// Whether the call reserves no memory, so that it also works on an overloaded node.
     pub(super) is_health_check: bool,
-    /// Whether the alarm `CORRUPT` refuses the request.
+    /// Whether the call counts as a write of data, which is refused while etcd's alarm `CORRUPT` is raised.
     pub(super) changes_data: bool,
-    /// Whether the client sends several messages too.
+    /// Whether the client of a streaming call sends several messages too. The metrics then call it `bidi_stream`.
     pub(super) streams_requests: bool,
-    /// Whether other clients decide how long the call takes. Its duration would raise the alert for slow requests.
+    /// Whether other clients decide how long the call takes, as for a lock. The metrics omit its duration, which would raise the
+    /// alert for slow requests.
     pub(super) waits_for_clients: bool,
 }
 
@@ -89,10 +93,12 @@ impl Rpc {
         self.access == Access::Anyone
     }
 
-    /// Checks the caller before a long message or a stream takes a share of a common limit.
+    /// Checks the caller before a long message or a stream takes memory or a place in the limit for streams, which all
+    /// clients share.
     pub(super) async fn check_access(&self, context: &Context) -> Result<(), Status> {
         let Some(users) = context.admin().users() else { return Ok(()) };
         if users.is_enabled() {
+            // `None`: the keys are in the message, which is not decoded yet.
             Box::pin(self.access.check(users, &context.call, None)).await?;
         }
         Ok(())

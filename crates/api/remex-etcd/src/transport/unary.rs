@@ -31,16 +31,16 @@ use crate::stream::{SHORT_REQUEST_BYTES_MAX, incomplete, next_data};
 /// Every request reserves at least this memory, so that most responses need no second reservation.
 const RESERVED_BYTES_MIN: usize = 4 * 1024;
 
-/// The gateway keeps a message in this many forms: the body, the parsed JSON, and the decoded bytes.
+/// The JSON gateway keeps a message in this many forms: the body, the parsed JSON, and the decoded bytes.
 const JSON_COPIES: usize = 3;
 
-/// A transaction has at most this many times `max-txn-ops` comparisons and operations, including nested ones.
+/// A transaction has at most this many times the setting `max-txn-ops` of comparisons and operations, including nested ones.
 const NESTED_ITEMS_FACTOR: usize = 4;
 
 /// The estimate for the items of a transaction is at most this many times its length, even if `max-txn-ops` is very high.
 const ITEMS_LENGTH_FACTOR: usize = 8;
 
-/// Longer responses of a connection are sent one after another.
+/// Longer responses of a connection are sent one after another. HTTP/2 would mix their frames, so that all of them end late.
 const LONG_RESPONSE_BYTES: usize = 256 * 1024;
 
 /// Runs an RPC, and returns the body of the response, which keeps its memory reserved until it is sent. With `needs_leader`,
@@ -52,6 +52,7 @@ pub(super) async fn run(
     needs_leader: bool,
 ) -> Result<Body, Status> {
     let encoding = context.encoding;
+    // These checks need no message: the role and the state of this node, the credentials, and the alarm `CORRUPT`.
     if let Err(refusal) = admit(context, rpc, needs_leader).await {
         Box::pin(discard(body, encoding, context.call.deadline())).await;
         return Err(refusal);
@@ -60,7 +61,7 @@ pub(super) async fn run(
     let bytes = match reading.await.unwrap_or(Err(Status::TIMEOUT)) {
         Ok(bytes) => bytes,
         Err(error) => {
-            // Discarding can take until the deadline, and needs no memory.
+            // Discarding can take until the deadline, and needs no memory, so this releases the reservation first.
             context.memory().take();
             Box::pin(discard(body, encoding, context.call.deadline())).await;
             return Err(error);
@@ -76,7 +77,7 @@ pub(super) async fn run(
     respond(context, rpc, reply).await
 }
 
-/// etcd has no limit for keys. So if a request with a long key is also too large, it names only the size.
+/// etcd has no limit for keys. So if a request with a long key is also too large, the error names only the size, as in etcd.
 fn explain_long_key(context: &Context, request: &Encoded, status: Status) -> Status {
     if status.cause() == Some(ErrorCode::KeyTooLong)
         && request.bytes.len() > context.call.service().limits().request_bytes_max
@@ -92,10 +93,12 @@ async fn respond(context: &Context, rpc: &Rpc, reply: Reply) -> Result<Body, Sta
     let metrics = &context.api.rpc_metrics;
     let bytes = match &reply {
         Reply::Whole(response) => encoding.bytes(response.grpc_bytes()),
+        // A large range, which is encoded part by part while it is sent.
         Reply::Parts { memory_bytes, .. } => *memory_bytes,
     };
     if !rpc.is_health_check && context.claim(bytes).is_err() {
-        // The request may have written, so it cannot run again, and its error must not look like a refusal.
+        // The request may have written, so it cannot run again, and its error must not look like a refusal. So it
+        // waits with a new full timeout, and then fails with a timeout, which leaves open whether it has written.
         let deadline = context.call.restarted().deadline();
         if Box::pin(context.reserve(bytes, deadline)).await.is_err() {
             return Err(Status::TIMEOUT);
@@ -153,7 +156,7 @@ async fn read(context: &Context, rpc: &Rpc, body: &mut RequestBody) -> Result<By
     let Beginning { mut length, data } = read_beginning(body, encoding, message_bytes_max).await?;
 
     // A caller without access must not take memory from others. But a short message needs no more than its refusal would,
-    // so its function checks it, and reports errors in the order of etcd.
+    // so the function of the RPC checks its caller, and reports errors in the order of etcd.
     let is_short = length.is_some_and(|length| length <= RESERVED_BYTES_MIN);
     if !is_short {
         rpc.check_access(context).await?;
@@ -171,6 +174,7 @@ async fn read(context: &Context, rpc: &Rpc, body: &mut RequestBody) -> Result<By
         return Err(frame::too_long(bytes_max, json_bytes_max));
     }
 
+    // `SHORT_REQUEST_BYTES_MAX` is the limit for a request without values, and far above that of `is_short`.
     let is_long_transaction = rpc.has_items && bytes_max > SHORT_REQUEST_BYTES_MAX;
     let memory = if is_long_transaction && encoding == Encoding::Protobuf {
         MessageMemory::of_long_transaction(bytes_max, &context.call.service().limits())
@@ -179,6 +183,7 @@ async fn read(context: &Context, rpc: &Rpc, body: &mut RequestBody) -> Result<By
     };
     if !rpc.is_health_check {
         context.reserve(memory.bytes(), context.call.deadline()).await?;
+        // From now on, the server closes the connection if the client stalls while other requests lack memory.
         body.set_reserved_memory();
     }
     let bytes = read_rest(body, encoding, Beginning { length, data }, bytes_max).await?;
@@ -268,7 +273,8 @@ impl MessageMemory {
         }
     }
 
-    /// A long message cannot wait for more memory after it is read, so this includes all items that the limits allow.
+    /// A long message cannot wait for more memory after it is read, because no reservation would cover it during the wait. So this
+    /// includes all items that the limits allow.
     fn of_long_transaction(length: usize, limits: &Limits) -> Self {
         let items_max = NESTED_ITEMS_FACTOR * limits.transaction_operations_max;
         let item_bytes = (items_max * frame::ITEM_BYTES).min(ITEMS_LENGTH_FACTOR * length);

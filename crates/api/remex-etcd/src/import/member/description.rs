@@ -14,7 +14,8 @@ pub(super) struct Description {
     pub(super) published: Published,
 }
 
-/// What a member writes to the log at each start. Before its first start, only a founding member has a name.
+/// What a member writes to etcd's log at each start. Before its first start, a member has a name only if it is one of those with
+/// which the cluster was created. etcd 3.6 logs this in protobuf, with these tags.
 #[derive(Clone, prost::Message)]
 pub(super) struct Published {
     #[prost(string, tag = 1)]
@@ -32,7 +33,7 @@ impl Description {
         Self { peer_urls, published: Published { name, client_urls } }
     }
 
-    /// Returns this member in the form of Remex, or `None` if it has no peer URL that Remex can use.
+    /// Returns this member in the form of Remex, or `None` if it has no peer URL, or if the first one is no address with a port.
     pub(super) fn convert(&self, id: u64) -> Option<Member> {
         // A member of Remex has only one address of each kind.
         let peer_url = self.peer_urls.first()?;

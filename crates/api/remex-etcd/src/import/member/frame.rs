@@ -21,7 +21,7 @@ const HEADER_BYTES: usize = 8;
 /// The bits of the header that have the length of the record.
 const LENGTH_MASK: u64 = u64::MAX >> 8;
 
-/// Maximum size of a record without its data.
+/// Maximum size of a record without its data: three tags, 1 byte for the kind, and 5 each for the checksum and the data's length.
 const FIELDS_BYTES_MAX: usize = 14;
 
 // In protobuf, these bytes begin the three fields of a `Record`.
@@ -40,7 +40,7 @@ pub(super) struct Record {
 }
 
 impl Record {
-    /// Returns whether this record is intact, and follows the record with this checksum.
+    /// Returns whether this record is intact, and follows the record that has `checksum`.
     pub(super) fn continues(&self, checksum: u32) -> bool {
         crc32c::crc32c_append(checksum, &self.data) == self.checksum
     }
@@ -63,7 +63,8 @@ impl Frame {
     }
 }
 
-/// Returns the length of the record in the frame with which these bytes begin.
+/// Returns the length of the record in the frame with which these bytes begin. `None` unless the header and the fields
+/// of the record agree on it.
 fn read_length(frame: &[u8]) -> Option<usize> {
     let (header, record) = frame.split_first_chunk::<HEADER_BYTES>()?;
     let length = usize::try_from(u64::from_le_bytes(*header) & LENGTH_MASK).ok()?;
@@ -75,8 +76,8 @@ fn read_length(frame: &[u8]) -> Option<usize> {
     Some(length)
 }
 
-/// Returns the length that a record has according to its own fields. Only those that begin before `limit` count,
-/// because the next frame may follow. The data itself need not be there.
+/// Returns the length that a record has according to its own fields. Only fields that begin before `limit`, the length in the
+/// header, count, because the next frame may follow. The data itself need not be there.
 fn measure_record(record: &[u8], limit: usize) -> Option<usize> {
     let mut rest = record;
     let mut data_bytes = 0;
@@ -106,7 +107,7 @@ pub(super) fn is_interrupted(rest: &[u8], offset: usize) -> bool {
         // The file ends within the frame.
         return true;
     };
-    // No data may follow, because a lost sector among acknowledged entries looks the same.
+    // No data may follow the frame: it could be acknowledged entries, and the frame could have lost a sector later.
     if !is_blank(after) {
         return false;
     }

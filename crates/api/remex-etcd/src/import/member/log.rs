@@ -6,6 +6,8 @@
 //! - A Raft entry replaces all earlier records of entries from its index on, as after the election of a new leader.
 //! - A snapshot from the leader replaces all entries.
 //!
+//! The *database* is the file with etcd's keys. etcd commits it later than the log, so it can lack the last entries.
+//!
 //! Only the last write may be incomplete, and any other damage is an error.
 #![warn(clippy::indexing_slicing)]
 
@@ -33,7 +35,7 @@ pub(super) const SNAPSHOT: i64 = 5;
 /// The kind of an entry that changes the membership.
 pub(super) const MEMBERSHIP_CHANGE: i32 = 1;
 
-/// etcd begins a new file after the write that exceeds 64 MB.
+/// Bounds the memory for one file. Real files are far smaller, because etcd begins a new one after the write that exceeds 64 MB.
 const FILE_BYTES_MAX: u64 = 1 << 30;
 
 /// Maximum memory for the records that are kept.
@@ -69,12 +71,13 @@ pub(super) struct Entry {
 }
 
 impl Entry {
+    /// Returns whether the entry changes the membership, or publishes the name and the client URLs of a member that starts.
     fn concerns_members(&self) -> bool {
         self.kind == MEMBERSHIP_CHANGE || Publication::of(&self.data).is_some()
     }
 }
 
-/// Marks a snapshot of Raft. A new log has one with the index 0.
+/// Marks a snapshot of Raft, whose content is in a separate file `*.snap`. A new log has one with the index 0.
 #[derive(Clone, Message)]
 pub(super) struct SnapshotMark {
     #[prost(uint64, tag = 1)]
@@ -100,9 +103,10 @@ pub(super) struct Log {
     pub(super) last: Position,
     /// The index of the last entry that the database has.
     pub(super) applied: u64,
-    /// The entries from `applied` on, and all earlier ones that concern the members.
+    /// The entries from `applied` on, and all earlier ones that concern the members. The entry `applied` itself is kept because
+    /// etcd 3.5.0 to 3.5.2 can store its index without its changes.
     pub(super) entries: Vec<Entry>,
-    /// The last entry that has written a key of the API v2, or 0.
+    /// The index of the last entry that has written a key through etcd's old API v2, or 0. An adoption leaves such keys out.
     pub(super) last_old_write: u64,
     snapshots: Vec<SnapshotMark>,
     /// The files have every entry after this index.
@@ -176,7 +180,8 @@ impl Log {
     /// Returns the frame at an offset, if its record continues this log.
     fn read_next(&self, file: &[u8], offset: usize) -> Option<Frame> {
         let frame = Frame::read(file, offset)?;
-        // etcd deletes old files. So the first record of a file has no data, and only repeats the checksum so far.
+        // Each checksum continues the previous one, across files. Because etcd deletes old files, the first record of a file has
+        // no data, and only repeats the checksum so far. In the oldest file, there is nothing to compare it with.
         let previous_checksum = self.checksum.unwrap_or(frame.record.checksum);
         if !frame.record.continues(previous_checksum) {
             return None;
@@ -188,6 +193,7 @@ impl Log {
         match record.kind {
             METADATA => self.owner = decode(&record.data)?,
             STATE => self.term = decode::<HardState>(&record.data)?.term,
+            // `read_next` has already checked it.
             CHECKSUM => {}
             ENTRY => self.add_entry(record)?,
             SNAPSHOT => self.add_snapshot(record)?,

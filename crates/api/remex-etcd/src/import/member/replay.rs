@@ -8,6 +8,9 @@
 //!   either, and are no error.
 //! - A request that changes keys creates exactly one revision, however many keys it changes.
 //! - An entry whose result is not certain is an error.
+//!
+//! `Log::applied` is the index of the last entry that the database has. As in etcd's API, the lease 0 means no lease, an empty
+//! `range_end` (`&[]`) means the single key, and a read at the revision 0 reads the newest one.
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
@@ -48,7 +51,7 @@ enum Effect {
 pub(super) struct Replay<'a> {
     state: &'a mut EtcdSnapshot,
     alarms: Alarms,
-    /// The keys that have a lease, each after the id of that lease. It finds the keys of a lease without a scan.
+    /// The pairs of a lease id and a key with that lease. This order finds the keys of a lease without a scan.
     leased: BTreeSet<(i64, Bytes)>,
 }
 
@@ -101,6 +104,7 @@ impl<'a> Replay<'a> {
 
     fn apply(&mut self, request: &Request) -> io::Result<Effect> {
         let Some(action) = &request.action else { return Ok(Effect::Unknown) };
+        // The sender is the authenticated user in the entry. Without one, it has no permissions while users are enabled.
         let sender = request.sender.clone().unwrap_or_default();
         match action {
             Action::Put(_) | Action::Delete(_) | Action::Txn(_) => {
@@ -113,6 +117,7 @@ impl<'a> Replay<'a> {
             // etcd 3.4 applies this entry without storing its index, so the database may have it already.
             Action::EnableUsers(_) if self.state.accounts.is_enabled => {}
             Action::EnableUsers(_) => return Ok(Effect::Unknown),
+            // These change nothing that Remex adopts.
             Action::CheckpointLeases(_)
             | Action::LogIn(_)
             | Action::GetAuthStatus(_)
@@ -129,7 +134,7 @@ impl<'a> Replay<'a> {
 
     /// Applies a put, a delete or a transaction, unless etcd refuses it.
     fn change_keys(&mut self, sender: &Sender, op: &RequestOp) -> io::Result<Effect> {
-        // Above its quota, etcd accepts deletes, but no put, not even in the branch that a transaction would skip.
+        // Above its quota (alarm NOSPACE), etcd accepts deletes, but no put, not even in the branch that a transaction would skip.
         let has_put = match &op.request_txn {
             Some(txn) => branches(txn).any(|inner| inner.request_put.is_some()),
             None => op.request_put.is_some(),
@@ -139,7 +144,7 @@ impl<'a> Replay<'a> {
         }
         let access = Access::of(sender, &self.state.accounts);
         if !self.permits(&access, op) {
-            // Some releases check fewer permissions within a transaction, so they may have applied it.
+            // Some releases of etcd check fewer permissions within a transaction, so they may have applied it.
             return Ok(if op.request_txn.is_some() { Effect::Unknown } else { Effect::Known });
         }
         self.execute(op)?;
@@ -230,7 +235,8 @@ impl<'a> Replay<'a> {
         from.take_while(move |(id, _)| *id == lease).map(|(_, key)| key)
     }
 
-    /// Returns whether some branch of an operation may have created the current revision.
+    /// Returns whether some branch of an operation may have created the current revision. If none has, the database lacks
+    /// the changes of the operation, or it had none.
     fn may_be_last_change(&self, op: &RequestOp) -> io::Result<bool> {
         if let Some(put) = &op.request_put {
             let Some(stored) = self.get(&put.key)? else { return Ok(false) };

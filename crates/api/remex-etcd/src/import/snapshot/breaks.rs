@@ -1,10 +1,11 @@
 //! [`Breaks`]: finds the revision with which the adopted history begins.
 //!
 //! An adoption copies the keys of one revision, and repeats each later revision as a write. A *break* is a revision that
-//! Remex cannot repeat in this way, so the copy must be at the last break. These revisions are breaks:
+//! Remex cannot repeat in this way, so the copy must be at the last break. etcd's database has one row for each change
+//! of a key, and a `Place` describes the row of a put: its revisions, its version and its size. These revisions are breaks:
 //!
 //! - One that etcd has no rows for, after a compaction or a restore.
-//! - One whose record does not follow from the previous record of its key, because a compaction has removed some.
+//! - One with a row that does not follow from the previous row of its key, because a compaction has removed some.
 //! - One that is too large for Remex.
 
 use remex_model::{Key, Limits};
@@ -14,7 +15,7 @@ use super::Place;
 /// A watcher gets a whole revision at once, so an adopted one must not be much larger than those of Remex.
 const REVISION_BYTES_MAX: usize = 32 << 20;
 
-/// The memory of a change apart from its key and its values.
+/// An estimate for the memory of a change apart from its key and its values.
 const CHANGE_BYTES: usize = 256;
 
 /// Gets all changes of a database in order, and keeps the last break.
@@ -22,7 +23,7 @@ const CHANGE_BYTES: usize = 256;
 pub(super) struct Breaks {
     /// The revision of the previous change.
     revision: i64,
-    /// The size of its changes so far, with the values that they replace.
+    /// The size of the changes of that revision so far, with the values that they replace.
     bytes: usize,
     /// The last break. Without one, it is the revision 1, which is the empty store.
     pub(super) last: i64,
@@ -48,7 +49,7 @@ impl Breaks {
         let old_bytes = old.map_or(0, |place| place.value_bytes);
         let new_bytes = new.map_or(0, |place| place.value_bytes);
         self.bytes += CHANGE_BYTES + key.len() + old_bytes + new_bytes;
-        // No API of Remex expects a longer value, so the history begins with the change that replaces it.
+        // No API of Remex expects a value above the highest possible limit, so the history begins with the change that replaces it.
         let replaces_huge_value = old_bytes > Limits::HUGE_VALUE_BYTES_MAX;
         let is_too_large =
             self.bytes > REVISION_BYTES_MAX || is_too_long(key) || replaces_huge_value;
@@ -68,6 +69,7 @@ impl Breaks {
     }
 }
 
+/// Returns whether a key exceeds the highest limit that Remex can be configured with, which counts characters.
 fn is_too_long(key: &[u8]) -> bool {
     // No key has more characters than bytes, so most keys need no count.
     key.len() > Limits::KEY_CHARS_CEILING

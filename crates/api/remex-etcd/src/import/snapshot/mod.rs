@@ -4,7 +4,9 @@
 //! memory at each start. This module does the same: it reads all rows once, and keeps the [`Place`] of the newest row of
 //! each key. A replay of etcd's log can then add further changes, which stay in memory.
 //!
-//! The database has these tables, which bbolt calls buckets:
+//! An *import* copies the newest state into a running cluster, and an adoption also repeats the history.
+//!
+//! The database has these tables, which etcd's storage library bbolt calls buckets:
 //!
 //! | bucket | key | value |
 //! |---|---|---|
@@ -42,10 +44,10 @@ use crate::proto::{KeyValue, PrepareImportRequest};
 const BLOCK_BYTES: u64 = 512;
 const HASH_BYTES: u64 = 32;
 
-/// Length of a key in the bucket `key`, without the mark of a delete.
+/// Length of a key in the bucket `key`, without the mark of a delete: two numbers of 8 bytes, and the `_` between them.
 const ROW_KEY_BYTES: usize = 17;
 
-/// Shortest time to live of a lease, in seconds.
+/// Shortest time to live of a lease, in seconds. An import or an adoption raises a shorter one to this.
 pub(super) const TTL_MIN_S: i64 = 2;
 
 /// A row of the bucket `lease`. The time to live is in seconds.
@@ -64,7 +66,7 @@ struct Place {
     /// The length of the encoded `KeyValue`.
     bytes: usize,
     value_bytes: usize,
-    /// The CRC-32C of the value, so that a sum of all keys needs no second read.
+    /// The CRC-32C of the value, so that the sum over all keys, with which an adoption checks its copy, needs no second read.
     value_checksum: u32,
     create_revision: i64,
     mod_revision: i64,
@@ -99,9 +101,9 @@ pub struct EtcdSnapshot {
     inserted: BTreeMap<Bytes, KeyValue>,
     /// The changes that come from the log, in order. A delete has the version 0.
     logged: Vec<KeyValue>,
-    /// The keys that the last revision has changed.
+    /// The keys that the last revision has changed. An import writes them separately, for watches that start at that revision.
     last_change: LastChange,
-    /// The last revision that an adoption cannot repeat as a write. The adopted history cannot begin before it.
+    /// Finds the last revision that an adoption cannot repeat as a write. The adopted history cannot begin before it.
     breaks: Breaks,
     /// The leases that current keys name, but that do not exist. etcd keeps such keys forever.
     missing_leases: BTreeSet<i64>,
@@ -144,7 +146,7 @@ impl EtcdSnapshot {
             Ok(())
         })?;
         snapshot.accounts = Accounts::read(&database)?;
-        // A compaction may have removed the last revisions, if they only deleted keys.
+        // A compaction may have removed the last revisions, if they only deleted keys. An empty etcd has the revision 1.
         snapshot.revision = snapshot.revision.max(snapshot.compacted).max(1);
         snapshot.detach_keys_of(snapshot.find_missing_leases());
         Ok(snapshot)
@@ -235,7 +237,7 @@ impl EtcdSnapshot {
         self.revision
     }
 
-    /// Returns the id of a lease that Remex cannot keep.
+    /// Returns the id of a lease that Remex cannot keep, because it reserves negative ids for client sessions.
     pub fn find_negative_lease(&self) -> Option<i64> {
         let (&lowest, _) = self.leases.first_key_value()?;
         if lowest > 0 {
@@ -266,7 +268,7 @@ impl EtcdSnapshot {
         needs
     }
 
-    /// See [`LastChange::keys_at`].
+    /// Returns the keys that the newest revision has changed, or `None` if one step of an import cannot write them all.
     pub(super) fn last_changed_keys(&self) -> Option<&[Key]> {
         self.last_change.keys_at(self.revision)
     }
@@ -274,6 +276,7 @@ impl EtcdSnapshot {
     /// Reads the change of a key in the newest revision. A delete has the version 0.
     pub(super) fn last_change_of(&self, key: &Key) -> io::Result<KeyValue> {
         let key = key.bytes().clone();
+        // The smallest key after `key`, so that the range has only that key.
         let end = [&key[..], &[0]].concat();
         let current = self.range(&key, Some(end)).next();
         current.unwrap_or_else(|| Ok(delete_of(key, self.revision)))
@@ -311,7 +314,7 @@ impl EtcdSnapshot {
         }
     }
 
-    /// Returns the keys that have a lease, each after its id.
+    /// Returns the keys that have a lease, as pairs of the lease id and the key.
     pub(super) fn leased_keys(&self) -> impl Iterator<Item = (i64, Bytes)> {
         let leased = self.places.iter().filter(|(_, place)| self.leases.contains_key(&place.lease));
         leased.map(|(key, place)| (place.lease, Bytes::copy_from_slice(key)))
@@ -319,6 +322,7 @@ impl EtcdSnapshot {
 
     /// Adds or replaces a key in memory. The caller must first set `revision` to that of the change.
     pub(super) fn insert(&mut self, kv: KeyValue) {
+        // The key has no row in the file, so its offset and its length are 0.
         self.note_change(&kv.key, Some(Place::of(&kv, 0, 0)));
         self.inserted.insert(kv.key.clone(), kv.clone());
         self.logged.push(kv);
@@ -345,7 +349,7 @@ fn is_delete(change: &KeyValue) -> bool {
 fn decode_change(entry: Entry<'_>) -> io::Result<KeyValue> {
     let revision = revision_of(entry.key)?;
     let kv: KeyValue = decode(entry.value)?;
-    // A restore with `--bump-revision` adds an empty row, as the first one of its revision.
+    // A restore with `--bump-revision` adds an empty row, as the first one of its revision: its number there is 0.
     let is_blank = entry.value.is_empty() && entry.key.ends_with(&[0; 8]);
     let is_tombstone = entry.key.get(ROW_KEY_BYTES) == Some(&b't');
     if is_blank || is_tombstone {
@@ -366,6 +370,7 @@ fn decode_change(entry: Entry<'_>) -> io::Result<KeyValue> {
 fn revision_of(bytes: &[u8]) -> io::Result<i64> {
     let invalid = || damaged("it has an invalid revision");
     let revision = u64::from_be_bytes(*bytes.first_chunk().ok_or_else(invalid)?);
+    // Remex needs this limit so that its later revisions stay exact in JSON.
     if revision > Import::REVISION_MAX.get() {
         return Err(invalid());
     }

@@ -1,4 +1,7 @@
 //! [`EtcdVersions`]: reads the keys in a database of etcd at any revision that it has.
+//!
+//! The command line uses it to read a backup in etcd's format. The database has one row for each put or delete, in the bucket
+//! (table) `key`, ordered by revision.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -31,7 +34,7 @@ pub struct EtcdVersions {
     file: File,
     /// The changes of each key, oldest first.
     versions: BTreeMap<Box<[u8]>, Vec<Version>>,
-    /// Keys with these leases are returned without a lease. See [`EtcdSnapshot::missing_leases`].
+    /// The leases that current keys name, but that do not exist. Such keys never expire in etcd, so they are returned without a lease.
     missing_leases: BTreeSet<i64>,
     oldest: Revision,
     newest: Revision,
@@ -43,15 +46,18 @@ impl EtcdVersions {
     /// # Errors
     /// See [`EtcdSnapshot::read`].
     pub fn read(file: File) -> io::Result<Self> {
+        // This first pass checks the file, but keeps only the newest row of each key. The second one finds all rows.
         let snapshot = EtcdSnapshot::read(file)?;
         let oldest = snapshot.compacted().unwrap_or(Revision(1));
         let newest = snapshot.newest();
         let EtcdSnapshot { file, file_bytes, missing_leases, .. } = snapshot;
         let mut versions = BTreeMap::<Box<[u8]>, Vec<Version>>::new();
+        // The empty start visits all rows.
         Database::open(&file, file_bytes)?.visit_from("key", &[], &mut |row| {
             let change = decode_change(row)?;
             versions.entry(change.key[..].into()).or_default().push(Version {
                 revision: change.mod_revision,
+                // `decode_change` gives a delete the version 0, as in the events of etcd.
                 is_delete: change.version == 0,
                 offset: row.offset,
                 bytes: row.value.len(),
@@ -115,6 +121,7 @@ impl EtcdVersions {
         if self.missing_leases.contains(&put.lease) {
             put.lease = 0;
         }
+        // Only a delete has no record, and this row was a put when the file was opened.
         let change = convert::imported_change(put);
         Ok(Item { key: change.key, record: change.record.ok_or_else(changed)? })
     }

@@ -1,8 +1,8 @@
 //! The RPC `Txn`: if all comparisons hold, it executes the operations of `success`, and otherwise those of `failure`.
 //!
-//! This module only translates: etcd's request to a neutral [`Request`], and its results to etcd's response. Clients must not
-//! see a difference to etcd. So an invalid request gets the error that etcd would find first, and odd values, such as a
-//! negative revision, have the same effect as there.
+//! This module only translates: etcd's request to a [`Request`], which belongs to no API, and its results to etcd's response.
+//! Clients must not see a difference to etcd. So an invalid request gets the error that etcd would find first, and odd values,
+//! such as a negative revision, have the same effect as there.
 
 use remex_model::{Comparison, Consistency, Field, Relation, Revision};
 use remex_ops::transaction::{Request, Step, StepResult};
@@ -20,6 +20,7 @@ use crate::status::Status;
 pub(crate) async fn txn(context: &Context, request: TxnRequest) -> Result<TxnResponse, Status> {
     let operations_max = context.call.service().limits().transaction_operations_max;
     let steps = translate(context, &request, operations_max)?;
+    // A branch must not put a key twice, or put and delete it.
     if steps.has_duplicate_key() {
         return Err(Status::DUPLICATE_KEY);
     }
@@ -31,7 +32,8 @@ pub(crate) async fn txn(context: &Context, request: TxnRequest) -> Result<TxnRes
     Ok(TxnResponse { header: context.header(revision), succeeded, responses })
 }
 
-/// A transaction needs no leader if it has only serializable reads, and at least one.
+/// A transaction needs no leader if it has only serializable reads, and at least one. *Serializable* is etcd's word for a read
+/// from the state of this node, which may be stale.
 fn consistency(request: &TxnRequest) -> Consistency {
     let is_serializable = |operation: &RequestOp| {
         operation.request_range.as_ref().is_some_and(|read| read.serializable)
@@ -50,7 +52,7 @@ fn translate(
     operations_max: usize,
 ) -> Result<Request, Status> {
     let TxnRequest { compare, success, failure } = request;
-    // The limit applies to the longest of the three lists, and an inner transaction gets what that list leaves.
+    // The limit applies to the longest of the three lists, and an inner transaction gets the limit minus that length.
     let count = compare.len().max(success.len()).max(failure.len());
     let inner_max = operations_max.checked_sub(count).ok_or(Status::TOO_MANY_OPERATIONS)?;
     let branch = |operations: &[RequestOp]| -> Result<Vec<Step>, Status> {
@@ -68,6 +70,7 @@ fn step(context: &Context, operation: &RequestOp, operations_max: usize) -> Resu
         RequestOp { request_range: Some(read), .. } => {
             let keys = convert::range(&read.key, &read.range_end);
             // In a transaction, etcd compares a negative revision with that of its last compaction, which is -1 at first.
+            // So -1 reads the newest revision (`None`) until the first compaction, before which Remex has the mark 0.
             let at = match read.revision {
                 -1 if context.compaction_mark() == Revision(0) => None,
                 // The revision 0 is before every history, so the read fails as compacted.
@@ -95,7 +98,7 @@ fn comparison(compare: &Compare) -> Result<Comparison, Status> {
     Ok(Comparison { range, relation, field })
 }
 
-/// Returns a test that has the same result for every key, because none has this version.
+/// Returns a test that has the same result for every key, because no key has the version `u64::MAX`.
 fn constant(is_true: bool) -> (Relation, Field) {
     let relation = if is_true { Relation::NotEqual } else { Relation::Equal };
     (relation, Field::Version(u64::MAX))

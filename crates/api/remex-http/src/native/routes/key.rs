@@ -4,7 +4,7 @@
 //! The handlers decide nothing about the data: the node checks permissions, limits and conditions.
 //!
 //! For speed, the server usually calls [`handle`] directly, without the router. `get` and `put` are not `async`: they parse the
-//! head at once, and return a future that does not keep it. So the HTTP library can reuse its read buffer.
+//! head (method, URL and headers) at once, and return a future that does not keep it. So the HTTP library can reuse its read buffer.
 
 use std::fmt::Display;
 use std::future::ready;
@@ -35,13 +35,15 @@ use crate::native::state::{NativeState, Shared};
 use crate::native::wire::{DeleteBody, KeyBody, PutBody, RecordBody};
 use crate::native::{convert, dry_run, idempotency, lease, media, path, precondition};
 
+// The query parameters that each method accepts. `name` has the key if the path is `/v1/kv/-`.
 const GET_PARAMETERS: [&str; 10] =
     ["rev", "at", "consistency", "min_revision", "meta", "pretty", "wait", "after", "path", "name"];
 const PUT_PARAMETERS: [&str; 7] = ["prev", "ttl", "lease", "pretty", "from_rev", "name", "dry_run"];
 const PATCH_PARAMETERS: [&str; 8] =
     ["prev", "ttl", "lease", "pretty", "incr", "path", "name", "dry_run"];
 
-/// Returns the handler of a request for one key. With a `connection`, a read reserves the memory of its response.
+/// Returns the handler of a request for one key. With a `connection`, a read reserves the memory of its response
+/// itself, once it knows the size, because most values are far shorter than the limit.
 pub(crate) fn handle(
     shared: &Arc<NativeState>,
     call: Call,
@@ -53,7 +55,7 @@ pub(crate) fn handle(
         Method::PUT => put(call, &parts, body),
         Method::PATCH => Ok(boxed(change(Arc::clone(shared), call, parts, body))),
         Method::DELETE => Ok(boxed(async move { delete(&call, &parts).await })),
-        // The only other methods in the table are GET and HEAD.
+        // The only other methods in the table of routes are GET and HEAD.
         _ => get(shared, call, parts, connection),
     };
     match parsed {
@@ -96,7 +98,7 @@ fn get(
     let Some(connection) = connection else {
         return Ok(boxed(async move { read.respond(&call).await }));
     };
-    // The size of the value is unknown before the read. If it finds no memory, the server waits and reads again.
+    // The size of the value is unknown before the read. If the memory for it is not free, the server waits and reads again.
     let server = Arc::clone(&shared.server);
     Ok(boxed(async move {
         let respond = || read.respond(&call).map(IntoResponse::into_response);
@@ -112,7 +114,7 @@ fn put(
     let query = Query::parse(parts.uri.query(), &PUT_PARAMETERS)?;
     let key = path::key(parts.uri.path(), &query)?;
     let from_revision = query.revision("from_rev")?;
-    // The errors of these two wait until the body is read, because an earlier response would close the connection.
+    // The errors in `media` and `parsed` wait until the body is read, because an earlier response would close the connection.
     let media = media::of(&parts.headers);
     let mut parsed = KeyWrite::parse(parts, &query, key);
     Ok(boxed(async move {
@@ -125,6 +127,7 @@ fn put(
             // This put restores an earlier value. The box keeps the future of other puts small.
             Some(at) => Box::pin(revert::earlier_value(&call, &request.key, at, &body)).await?,
         };
+        // The lease 0 means no lease.
         let lease = request.lease.unwrap_or_default();
         request.writes.push(Write::Put { key: request.key.clone(), value, lease });
         if request.is_dry_run {
@@ -196,9 +199,9 @@ async fn delete(call: &Call, parts: &Parts) -> HandlerResult {
 /// A request that writes one key.
 struct KeyWrite {
     key: Key,
-    /// The lease from `lease`, or a new one for `ttl`. `Some(0)` detaches the key from its lease.
+    /// The id from the parameter `lease`, or that of a new lease for the parameter `ttl`. `Some(0)` detaches the key from its lease.
     lease: Option<u64>,
-    /// Begins with the creation of the lease for `ttl`. The handler adds the write of the key.
+    /// With `ttl`, begins with the creation (grant) of the new lease. The handler adds the write of the key.
     writes: Vec<Write>,
     /// From headers such as `If-Match`.
     conditions: Vec<Condition>,
@@ -273,6 +276,7 @@ impl KeyWrite {
             ttl_ms,
             prev: self.prev(written, previous.as_ref()),
         };
+        // A new key has the version 1.
         let status = if *version == 1 { StatusCode::CREATED } else { StatusCode::OK };
         let mut response = response::written(status, &body, written, self.is_pretty);
         response.headers_mut().insert(ETAG, entity_tag(written.revision));
@@ -288,7 +292,7 @@ impl KeyWrite {
         written: &Written,
         previous: Option<&'a Record>,
     ) -> Option<Option<RecordBody<'a>>> {
-        // The stored outcome of a repeated write has no previous record, so `null` could be false.
+        // A retry with the same `Idempotency-Key` gets the stored outcome, which has no previous record. So `null` could be wrong.
         let is_unknown = written.repeated && previous.is_none();
         if !self.wants_prev || is_unknown {
             return None;

@@ -1,6 +1,8 @@
 //! Reads the result of a conversion back, and compares it with etcd.
 //!
-//! The swap, which is the first start after etcd has stopped, only compares a sum of the keys that is computed while they are
+//! A *conversion* is the engine that an adoption fills with the data of etcd, before a node opens it.
+//!
+//! The swap, which is the first start after etcd has stopped, only compares a checksum of the keys that is computed while they are
 //! written. A rehearsal (`--check` or `--prepare`) has the time to prove that the engine also returns every key as etcd has it.
 
 use std::io;
@@ -22,6 +24,7 @@ pub(super) fn keys(
     let mut after = None;
     loop {
         progress.check_canceled()?;
+        // `false` reads the values too, not only the keys.
         let page = conversion.keys_after(after, false)?;
         let Some(last) = page.last() else { break };
         after = Some(last.key.clone());
@@ -43,7 +46,8 @@ pub(super) fn keys(
     Ok(())
 }
 
-/// Compares the leases, the accounts and the members.
+/// Compares the leases, the users and roles, the compacted revision and the members. `expected` and `origin` come from the files
+/// of etcd: `origin` has the members, and `expected` the rest.
 pub(super) fn tables(
     conversion: &Conversion,
     expected: &SmallTables,

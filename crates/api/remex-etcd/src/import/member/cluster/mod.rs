@@ -1,7 +1,10 @@
 //! Finds the members of etcd at the end of a log, as etcd 3.4 and 3.5 do at a restart: from the newest valid file `*.snap`,
 //! and the later entries.
 //!
-//! The bucket `members` of the database is not reliable. etcd 3.5.1 to 3.5.19 never update one of its rows, and other
+//! A file `*.snap` is a snapshot of Raft with the members at one entry. The peer URLs of a member come from the entry that adds it,
+//! and the member *publishes* its name and its client URLs in a further entry at each start.
+//!
+//! The bucket (table) `members` of etcd's database is not reliable. etcd 3.5.1 to 3.5.19 never update an existing row, and other
 //! releases leave removed members in it. So it only fills in what the other files cannot show.
 //!
 //! The roles are those of Raft, although `etcdctl member list` can show others: some releases list a learner as a voter
@@ -65,7 +68,7 @@ pub(super) fn find_members(
     cluster.list()
 }
 
-/// Returns the ids that were certainly members at some time: they have a row in the bucket, or have started.
+/// Returns the ids that were certainly members at some time: they have a row in the bucket, or have published at a start.
 fn list_admitted(log: &Log, bucket: &BTreeMap<u64, Value>) -> BTreeSet<u64> {
     let mut admitted: BTreeSet<u64> = bucket.keys().copied().collect();
     for entry in &log.entries {
@@ -76,7 +79,7 @@ fn list_admitted(log: &Log, bucket: &BTreeMap<u64, Value>) -> BTreeSet<u64> {
     admitted
 }
 
-/// Returns whether users have written keys through the API v2. Some of them may be deleted again.
+/// Returns whether users have written keys through etcd's old API v2, which an adoption leaves out. They may be deleted again.
 pub(super) fn has_old_keys(log: &Log, folder: &Path) -> io::Result<bool> {
     let snapshot = read_newest_snapshot(log, folder)?;
     Ok(snapshot.has_old_keys || log.last_old_write > snapshot.index)
@@ -112,7 +115,8 @@ fn read_newest_snapshot(log: &Log, folder: &Path) -> io::Result<SnapFile> {
 #[derive(Debug)]
 struct Cluster {
     roles: BTreeMap<u64, MemberRole>,
-    /// Can also have other ids, because etcd 3.6 may write the members of a later entry into a snapshot.
+    /// The name and the URLs for each id. Can also have ids without a role, because etcd 3.6 may write the members of a
+    /// later entry into a snapshot.
     described: BTreeMap<u64, Description>,
     /// etcd never accepts these ids again.
     removed: BTreeSet<u64>,
@@ -154,6 +158,7 @@ impl Cluster {
         Ok(())
     }
 
+    /// Takes the name and the client URLs from an entry that publishes them, and ignores any other entry.
     fn publish(&mut self, entry: &Entry) {
         if let Some(Publication { id, published }) = Publication::of(&entry.data)
             && let Some(description) = self.described.get_mut(&id)
@@ -163,9 +168,9 @@ impl Cluster {
     }
 
     fn add(&mut self, id: u64, role: MemberRole, description: Description) {
-        // The id depends only on the URLs and the second, so a quick script can get the same one twice.
+        // etcd derives the id from the peer URLs and the time in seconds, so two requests in one second can get the same id.
         let is_id_used = self.roles.contains_key(&id) || self.removed.contains(&id);
-        // The limit is one learner, unless an option of etcd 3.6 raises it. The files do not have that option, so a
+        // etcd allows one learner, unless an option of etcd 3.6 raises it. The files do not have that option, so a
         // further learner counts only if it is known to have become a member.
         let has_learner = self.roles.values().any(|other| *other == MemberRole::Learner);
         let exceeds_limit =
@@ -209,7 +214,8 @@ impl Cluster {
         false
     }
 
-    /// Reads an entry that the snapshot covers. The snapshot of a restore has no names, but its log has them.
+    /// Reads an entry that the snapshot covers. After a restore of etcd, the snapshot has no names, but the entries that
+    /// add the voters have them.
     fn recall_name(&mut self, entry: &Entry) -> io::Result<()> {
         if entry.kind != MEMBERSHIP_CHANGE {
             return Ok(());

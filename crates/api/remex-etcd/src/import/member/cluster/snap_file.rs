@@ -39,6 +39,7 @@ pub(super) struct Envelope {
 
 #[derive(Clone, Message)]
 pub(super) struct Snapshot {
+    /// The tree of the API v2, as JSON.
     #[prost(bytes = "bytes", tag = 1)]
     pub(super) tree: Bytes,
     #[prost(message, required, tag = 2)]
@@ -49,6 +50,7 @@ pub(super) struct Snapshot {
 pub(super) struct Metadata {
     #[prost(message, required, tag = 1)]
     pub(super) roles: Roles,
+    /// The last log entry that the snapshot covers.
     #[prost(uint64, tag = 2)]
     pub(super) index: u64,
 }
@@ -61,7 +63,7 @@ pub(super) struct Roles {
     pub(super) learners: Vec<u64>,
 }
 
-/// The members after one entry of the log. The default describes the start of a log.
+/// The members after one entry of etcd's log. The default, without members, describes the start of a log.
 #[derive(Debug, Default)]
 pub(super) struct SnapFile {
     /// The index of that entry.
@@ -69,8 +71,9 @@ pub(super) struct SnapFile {
     pub(super) roles: Roles,
     /// The name and the URLs for each id.
     pub(super) described: BTreeMap<u64, Description>,
+    /// The ids of removed members, which etcd never accepts again.
     pub(super) removed: BTreeSet<u64>,
-    /// Whether users have keys in the tree.
+    /// Whether users have keys of the API v2, in `/1`. An adoption leaves them out.
     pub(super) has_old_keys: bool,
 }
 

@@ -9,6 +9,8 @@
 //! - [`Op::since`]: which cluster version does it need? A member of an older release could not apply it.
 //! - `Op::admit`: is it within the limits for requests? Only the receiving node asks, because nodes may have different
 //!   limits, but must apply the same entries.
+//!
+//! A client can give its request an *idempotency key*. A retry with the same key gets the stored result, and is not applied again.
 
 #![warn(clippy::wildcard_enum_match_arm)]
 
@@ -38,7 +40,7 @@ pub enum Op {
         /// A delete for each key.
         writes: Vec<Write>,
     },
-    /// Queues the delete of all keys that a range has now. Its encoding has no idempotency key.
+    /// Queues the delete of all keys that a range has now, for `Op::ContinueDelete`. Its encoding has no idempotency key.
     QueueDelete(Box<KeyRange>),
     /// Deletes the next keys of the oldest queued delete. Its encoding has no idempotency key.
     ContinueDelete {
@@ -67,7 +69,8 @@ pub enum Op {
     Auth(Box<RuleChange>),
     /// Changes a quota, or adds an audit record.
     Admin(Box<AdminWrite>),
-    /// Changes the compaction mark or an alarm. Its encoding has no idempotency key.
+    /// Changes an alarm, or the compaction mark: the revision at which clients have compacted the history. Its encoding has no
+    /// idempotency key.
     Maintenance(MaintenanceWrite),
     /// Adds keys and leases from another store.
     Import(Box<Import>),
@@ -135,7 +138,7 @@ pub enum Applied {
 /// Why an [`Op`] has written nothing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Declined {
-    /// A condition, or the base of an update, did not hold.
+    /// A condition did not hold, or the key of an update no longer has the state from which the value was computed.
     Condition {
         /// Position of the first such condition, from 0.
         position: usize,
@@ -164,7 +167,7 @@ impl Op {
         Self::writes(vec![Write::Put { key, value, lease: 0 }])
     }
 
-    /// Returns everything that the operation touches.
+    /// Returns everything that the operation touches. `after` puts the conditions and the range of a delete step before the writes.
     #[inline]
     pub fn footprint(&self) -> Footprint<'_> {
         match self {
@@ -209,7 +212,7 @@ impl Op {
     }
 
     /// Returns whether the operation stores a value above [`Limits::VALUE_BYTES_CEILING`] in any branch, or raises a limit
-    /// so that it allows one.
+    /// so that it allows one. That size, and `ordinary_max` for a setting, are the highest that need no newer cluster version.
     fn has_huge_values(&self) -> bool {
         let is_huge = |value: &Value| value.bytes.len() > Limits::VALUE_BYTES_CEILING;
         // The footprint of an import has only its total size.
@@ -252,6 +255,8 @@ impl Op {
     }
 
     /// Checks the operation against the limits of the node that receives it.
+    ///
+    /// The last argument of `admit_footprint` is the number of writes. If there are several, an error names the position of its write.
     pub(crate) fn admit(&self, limits: &Limits) -> Result<(), Error> {
         match self {
             Self::Writes { conditions, writes } => limits.admit_batch(conditions, writes),

@@ -2,7 +2,7 @@
 //!
 //! A proposal *waits* until there is a leader, is then *sent* to it, and is *resolved* when this node applies its entry. If
 //! the leader refuses or loses it, it waits again. The run id of the node and a sequence number identify a proposal, and all
-//! times are ticks.
+//! times are ticks. In this module, `batch` is the number of a message that forwards proposals to the leader.
 //!
 //! # A retry never applies a proposal twice
 //!
@@ -24,8 +24,8 @@ use remex_model::{ProposalId, Term};
 
 use crate::Message;
 
-/// The retry of a message waits one more period for each such size. A large message takes long to arrive, and an early
-/// copy would delay it further.
+/// The retry of a message waits another `retry_ticks` for each multiple of this size. A large message takes long to arrive, and
+/// an early copy would delay it further.
 const BYTES_PER_RETRY_PERIOD: u64 = 2 << 20;
 
 /// Size of the id and the length that precede each command in a log entry.
@@ -155,7 +155,7 @@ impl Proposals {
         taken
     }
 
-    /// Makes proposals wait again after the log rejected them.
+    /// Makes proposals wait again after this node, as the leader, could not append them.
     pub(crate) fn return_to_waiting(&mut self, proposals: &[EncodedProposal]) {
         for proposed in proposals {
             self.waiting.insert(proposed.id.sequence);
@@ -200,7 +200,7 @@ impl Proposals {
     pub(crate) fn resolve(&mut self, id: ProposalId) {
         if id.run_id() == self.run_id {
             self.pending.remove(&id.sequence);
-            // It only waits if a faulty leader has refused it, or has committed it in a later term.
+            // An applied proposal is in `waiting` only if a faulty leader has refused it, or has committed it in a later term.
             self.waiting.remove(&id.sequence);
         }
     }

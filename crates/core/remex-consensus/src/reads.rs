@@ -1,6 +1,6 @@
 //! Linearizable reads without a clock (Raft §8, `ReadIndex`).
 //!
-//! The leader stores its commit index, and confirms its leadership with one round of heartbeats.
+//! The leader notes its commit index, and confirms its leadership with one round of heartbeats.
 //! Then all reads of this round may read any state that includes the entry at this index.
 //!
 //! The leader runs one round at a time, for the reads of its own clients and the read requests of followers. A read that
@@ -56,7 +56,7 @@ impl Reads {
         self.waiting.push(sequence);
     }
 
-    /// Adds a read request of a follower. The leader responds to repeated requests too.
+    /// Adds a read request of a follower, unless an equal one already waits. A retry that arrives later gets a response of its own.
     pub(crate) fn add_follower_read(&mut self, read: FollowerRead) {
         if !self.follower_reads.contains(&read) {
             self.follower_reads.push(read);

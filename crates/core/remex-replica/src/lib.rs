@@ -1,6 +1,6 @@
 //! Internal to Remex: one replica of the store, without I/O.
 //!
-//! A [`Replica`] contains the consensus core, the state machine, and the requests without a
+//! A [`Replica`] contains the consensus core, the state machine, and the requests that wait for a
 //! response. It uses no clock, thread, socket or file. A program, the [`Host`], passes all events
 //! to [`Replica::turn`] as [`Input`]s. The replica calls the host for each output: a message, a
 //! response, or a [`Job`] that takes long. The node (`remex`) and the simulator (`remex-sim`) are
@@ -24,7 +24,7 @@
 //!   message per peer, and one sync.
 //! - The replica sends messages before it applies entries and before it writes the log, so that
 //!   the other members work at the same time.
-//! - It applies entries during the call, so a read sees all entries that it must see.
+//! - It applies entries during the call, so a read that it allows finds all earlier writes in the state.
 //! - Each request gets exactly one response, unless the replica ends first.
 //! - The order of a hash map has no influence, so equal inputs cause equal outputs.
 //!

@@ -1,10 +1,11 @@
 //! Writes the log. All waiting writes are appended together and synced once (group commit).
 //!
-//! The replica does no I/O, so it describes its needs as [`LogRequest`]s. The host collects them, passes them to
+//! The replica does no I/O, so it describes its needs as [`LogRequest`]s. The host (the node or the simulator) passes them to
 //! [`LogWriter::run`] on a thread of its choice, and returns the [`LogDone`] to the replica as an input.
 //!
 //! The log consists of segment files. Creating or deleting one is slow and would delay writes, so the writer only returns a
-//! job for it. The host runs the job elsewhere, and its result comes back as another request.
+//! job for it. The host runs the job elsewhere, and its result comes back as another request. A *spare* is a segment file
+//! that was created in advance, and to *trim* is to delete the oldest segment.
 
 use std::collections::VecDeque;
 
@@ -56,7 +57,7 @@ pub enum LogRequest<D: Disk> {
 pub struct LogWrite {
     /// Number of the write. Later writes have higher numbers.
     pub number: u64,
-    /// The new hard state, if it has changed.
+    /// The new hard state (term, vote and commit index), if it has changed.
     pub hard_state: Option<HardState>,
     /// New entries. They replace existing entries from the first new index on.
     pub entries: Vec<Entry>,
@@ -65,7 +66,7 @@ pub struct LogWrite {
 /// The result of a call of the [`LogWriter`].
 #[derive(Debug)]
 pub struct LogDone<D: Disk> {
-    /// The last write that was synced.
+    /// The number of the last write that this call has synced, if any.
     pub synced: Option<u64>,
     /// The entries that were read.
     pub read: Vec<(FetchId, Vec<Entry>)>,

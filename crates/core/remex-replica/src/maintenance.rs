@@ -7,6 +7,9 @@
 //! Only one flush runs at a time. If the disk has no space for it, the frozen buffer returns and is written later. While the
 //! disk stays full, each flush also drops the history, so that deleting keys frees space at once.
 //!
+//! A disk counts as *full* while some space is still free: the *reserve*, which the log, the flushes and the compactions of the
+//! engine need. The node then refuses puts. The *host* is the node or the simulator, which runs the jobs.
+//!
 //! Each `has_bug` is a deliberate defect that the simulator activates, to test that it detects it. Read it as `false`.
 
 use std::sync::{Arc, PoisonError, RwLockReadGuard};
@@ -38,19 +41,19 @@ const FLUSH_AGE_MAX: Duration = Duration::from_secs(60);
 /// at the same time.
 const FLUSH_SLOT_MS: u64 = 500;
 
-/// Longest pause of a long write while a flush is late.
+/// Longest pause of a *long* write, which is one with many bytes, while a flush is late.
 const WRITE_PAUSE_MAX: Duration = Duration::from_millis(500);
 
 /// A flush that takes longer may hang. Then writes no longer pause, so that a leader reaches its
 /// memory limit and is replaced.
 const FLUSH_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// The node drops its history if the disk has been full for this time. A compaction may fill the
-/// disk for a shorter time. This is also the interval between attempts to write to a full disk.
+/// The node drops its history if the disk has been full for this time. A compaction of the engine may fill
+/// the disk for a shorter time. This is also the interval between attempts to write to a full disk.
 const FULL_AGE: Duration = Duration::from_secs(1);
 
-/// A disk that has been full for this time needs a margin of free space, even if no put was refused. Until then, the node
-/// may have filled it with history.
+/// A disk that has been full for this time stays full until a margin beyond the reserve is free, even if no put was refused.
+/// Before that time, the cause may be only the history, which the node drops.
 const LASTING_FULL_AGE: Duration = Duration::from_secs(10);
 
 /// Interval between two measurements of the free disk space while there are no writes.
@@ -221,6 +224,7 @@ impl<S: Storage, R> Replica<S, R> {
         if state.is_flushing() {
             return false;
         }
+        // A change is urgent if it may withdraw access, or erases values.
         if flush_is_wanted || state.has_urgent_changes() {
             return true;
         }
@@ -231,6 +235,7 @@ impl<S: Storage, R> Replica<S, R> {
         if age >= FLUSH_AGE_MAX {
             return true;
         }
+        // Many deletes count too, because a flush finds all gaps of keys, which scans can then skip.
         if age >= FLUSH_AGE
             && (state.buffer_bytes() >= FLUSH_BYTES_MIN || state.has_many_unflushed_deletes())
         {
@@ -240,7 +245,7 @@ impl<S: Storage, R> Replica<S, R> {
         space.drops_history && age >= FULL_AGE && state.oldest_revision() < state.revision()
     }
 
-    /// Returns whether it is the turn of this node: see [`FLUSH_SLOT_MS`]. The slots follow the wall clock, so the voters
+    /// Returns whether the current slot belongs to this node: see [`FLUSH_SLOT_MS`]. The slots follow the wall clock, so the voters
     /// need no messages to agree on them. A learner has no slot.
     fn has_flush_slot(&self) -> bool {
         let voters: Vec<NodeId> = self.core.membership().voters().collect();
@@ -259,7 +264,7 @@ impl<S: Storage, R> Replica<S, R> {
         maintenance.flush_is_wanted = maintenance.unwritten.is_some();
 
         let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
-        // This affects only the history of this node.
+        // Dropping the history affects only this node.
         if maintenance.space.drops_history || host.has_bug(Bug::HistoryDropped) {
             state.drop_history();
             if let Some(frozen) = &mut maintenance.unwritten {

@@ -3,10 +3,11 @@
 //! The engine contains the state up to some entry, and the log contains the entries after it. Recovery has two halves:
 //!
 //! 1. [`Recovery::open`] replaces the engine by a fetched snapshot, if there is one. Then it opens the state and the log.
+//!    A node fetches such a snapshot from another member when it cannot catch up from the log.
 //! 2. [`Recovery::finish`] checks that the log continues the state, and reads the entries that the replica must apply again.
 //!
 //! A log that does not reach the state is either older than a snapshot, which is normal, or has lost synced data, which needs
-//! a repair. Only the file of the snapshot tells these cases apart. So it is removed last, and after a crash during recovery,
+//! a repair. Only the file of the snapshot tells these cases apart. So that file is removed last, and after a crash during recovery,
 //! the next start repeats all steps.
 
 use std::sync::Arc;
@@ -220,12 +221,14 @@ impl<S: Storage> Recovery<S> {
         let RecoveryOptions { cluster, founded, has_log, state, log } = options;
         if !has_log {
             // Whatever is on the disk does not belong to this node id, and must not become its state or its votes.
+            // The quarantine moves the log and the engine aside.
             storage.quarantine().map_err(RecoveryError::Directory)?;
         }
         let installation = install(storage, cluster)?;
         let engine = storage.engine().map_err(cannot_open)?;
         let state =
             State::open(Arc::clone(&engine), state, founded).map_err(RecoveryError::Engine)?;
+        // The options of the log name the node that owns it, which is this one.
         if state.membership().was_removed(NodeId(log.owner.node)) {
             return Err(RecoveryError::Removed);
         }
@@ -261,7 +264,7 @@ impl<S: Storage> Recovery<S> {
     }
 }
 
-/// Opens the log. With `has_log`, the log must exist.
+/// Opens the log. With `has_log`, this node id has had a log before, so it must exist.
 pub(crate) fn open_log<S: Storage>(
     storage: &S,
     options: remex_log::Options,
@@ -373,6 +376,7 @@ pub fn empty_log<D: Disk>(log: &mut Log<D>, applied: Index, term: Term) -> Resul
 /// includes the entry before the log, whose term a leader needs to send the first entry.
 fn runs_of_terms<D: Disk>(log: &Log<D>) -> Vec<(Index, Term)> {
     let mut runs = Vec::new();
+    // Indexes begin at 1, so a log that begins there has no entry before it.
     let mut start = (log.first_index() - 1).max(1);
     while start <= log.last_index() {
         let term = log.term(start).unwrap_or_default();

@@ -28,7 +28,7 @@ use crate::deadline::{Deadline, now, within};
 /// Maximum time for a range delete or a revoke. Deleting a million keys takes less than a minute.
 const RANGE_DELETE_MAX: Duration = Duration::from_secs(6 * 60 * 60);
 
-/// Decides whether a request may write. The result can change while the request waits.
+/// Decides whether a request, such as an HTTP GET, may write. The result can change while the request waits.
 pub trait WriteCheck: Debug + Send + Sync {
     /// Checks that a write is allowed now.
     ///
@@ -39,7 +39,7 @@ pub trait WriteCheck: Debug + Send + Sync {
 
 /// The access of one request to the store: the service, the caller and the deadline.
 ///
-/// A call owns its parts, so it can move into a task or into the body of a stream. A step that follows a wait
+/// A call owns its parts, so it can move into a task or into the body of a stream. A step that follows a long wait
 /// needs a new deadline, which [`Call::restarted`] gives it.
 ///
 /// The methods that read and write return shortly after the deadline, even if the service does not.
@@ -193,7 +193,7 @@ impl Call {
         within(context.deadline, parts, || self.late_read()).await
     }
 
-    /// Opens a scan.
+    /// Opens a scan, which reads the first keys of a range page by page, and also counts all its keys.
     pub(crate) async fn scan(
         &self,
         scan: Scan,
@@ -269,7 +269,7 @@ impl Call {
         self.write_with(command, false)
     }
 
-    /// Executes a command like [`Call::write`], and sets [`Context::wants_previous`].
+    /// Executes a command like [`Call::write`], and sets [`Context::wants_previous`]: whether to return replaced values.
     ///
     /// # Errors
     /// See [`Call::write`].
@@ -334,7 +334,7 @@ impl Call {
         within(context.deadline, write, || self.late_write()).await
     }
 
-    /// Checks a command without executing it.
+    /// Checks a command without executing it. With `wants_previous`, the caller also needs the permission to read replaced values.
     ///
     /// # Errors
     /// See [`Service::check_write`] and [`Call::check_writable`].
@@ -358,7 +358,8 @@ impl Call {
         Self::written(outcome)
     }
 
-    /// Changes the compaction mark or an alarm. [`Written::results`] is empty if nothing has changed.
+    /// Changes an alarm, or the revision at which clients have compacted the history.
+    /// [`Written::results`] is empty if nothing has changed.
     ///
     /// # Errors
     /// See [`Call::write_extended`] and [`Maintenance::apply`](remex_model::Maintenance::apply).
@@ -399,7 +400,8 @@ impl Call {
     }
 }
 
-/// Returns whether the node may split a command into several log entries. A session is a lease too, but has no keys.
+/// Returns whether the node may split a command into several log entries. A revoke deletes the keys of its lease in steps.
+/// The ids from `SESSION_ID_MIN` on are sessions, which are leases without keys.
 fn may_have_steps(command: &Command) -> bool {
     match command.writes[..] {
         [Write::DeleteRange { .. }] => true,

@@ -11,7 +11,11 @@
 //!   `Ready`, and all earlier writes, are synced.
 //! - Committed entries are applied at once, because the library returns only those that this node has synced. The exception
 //!   is the entry that *leaves* a joint membership: it waits until its commit index is synced, and so do all later entries.
-//!   The module `membership` explains why.
+//!   A removed member exits when it learns of that entry. A voter that forgot the commit in a crash could then wait forever for
+//!   the vote of that member.
+//!
+//! A membership is *joint* during a change of the voters, when both the old and the new voters must reach a majority. The *host* is
+//! the node or the simulator, which does the I/O.
 
 use raft::Ready;
 use raft::eraftpb::{self, MessageType};
@@ -95,6 +99,8 @@ impl Core {
     }
 
     /// Stores messages until their own write and all earlier ones are synced.
+    ///
+    /// `written` is false if their `Ready` has no write, so that they wait only for the earlier ones.
     fn hold_messages(&mut self, mut held: HeldMessages) {
         assert!(
             self.held.back().is_none_or(|last| last.number < held.number),
@@ -132,7 +138,7 @@ impl Core {
         self.has_unsynced_vote() || ready.hs().is_some_and(|state| self.changes_vote(state))
     }
 
-    /// Returns whether a write with a new term or vote is in progress.
+    /// Returns whether a write with a new term or vote is in progress. `unsynced_vote` is its number, or 0 once it is synced.
     fn has_unsynced_vote(&self) -> bool {
         self.unsynced_vote != 0
     }
@@ -209,7 +215,7 @@ impl Core {
     }
 
     /// Applies committed entries. An entry that leaves a joint membership waits until its commit
-    /// index is synced, and so do all later entries. The module `membership` explains why.
+    /// index is synced, and so do all later entries. The module comment explains why.
     fn apply_or_hold(
         &mut self,
         mut committed: Vec<eraftpb::Entry>,
@@ -300,7 +306,7 @@ impl Core {
                 });
             }
             // While the disk hangs, the Raft library requests the same log entries again and again.
-            // Requests beyond the number of members are ignored.
+            // So the list keeps at most as many contexts as there are members.
             if contexts.len() < self.membership.len() {
                 contexts.push(context);
             }

@@ -5,10 +5,11 @@
 //! - A follower *forwards* proposals to the leader, which appends them ([`crate::proposals`]).
 //! - A follower asks the leader which entry it must apply before a read ([`crate::reads`]).
 //!
-//! Their messages contain the run id of the follower. Its numbers begin again after a restart, so it could otherwise take a
-//! late response to its earlier run for a current one.
+//! Their messages contain the run id of the follower. The follower numbers its forwards (`batch`) and its read requests
+//! (`context`). These numbers begin again after a restart, so without the run id it could take a late response to its earlier run
+//! for a current one.
 //!
-//! An event only queues a proposal or a read. After all events of a call, [`Core::submit_proposals`] and
+//! An event only queues a proposal or a read. After all events of a turn, [`Core::submit_proposals`] and
 //! [`Core::start_read_round`] take all that wait, so that they share one log entry and one round of heartbeats.
 
 use raft::StateRole;
@@ -35,6 +36,7 @@ impl Core {
     pub(super) fn handle_event(&mut self, event: Event, effects: &mut Vec<Effect>) {
         match event {
             Event::Tick => self.tick(effects),
+            // The node was paused. The ticks count for requests, but not for elections: messages of the leader may still be unread.
             Event::MissedTicks { ticks } => self.now += ticks,
             Event::Message { from, message } => self.handle_message(from, message, effects),
             Event::Propose { sequence, command, ttl_ticks } => {
@@ -143,6 +145,7 @@ impl Core {
         match message.get_msg_type() {
             MessageType::MsgSnapshot => self.handle_snapshot_offer(from, message, effects),
             MessageType::MsgHeartbeat => self.handle_heartbeat(message),
+            // A leader that is losing its vote must commit no more entries, and hands the leadership to a remaining voter.
             MessageType::MsgAppendResponse if self.is_leaving_leader() => {
                 self.acknowledge_without_commit(from, message, effects);
             }
@@ -233,11 +236,12 @@ impl Core {
     }
 
     /// Passes entries that were read from the disk to the Raft library, which sends them to lagging followers.
+    /// Here a context tells the library which follower waits, and is not the number of a read request.
     fn handle_fetched(&mut self, fetch: FetchId, entries: &[crate::Entry]) {
         let Some(contexts) = self.fetches.remove(&fetch) else { return };
         if entries.is_empty() {
             // The log on disk was trimmed. The Raft library repeats its request after the next
-            // heartbeat response of the follower, and gets an error then.
+            // heartbeat response of the follower, and then learns that the entries are gone.
             return;
         }
         let entries = entries.iter().map(crate::Entry::to_raft).collect();
@@ -254,7 +258,7 @@ impl Core {
         }
     }
 
-    /// Asks the Raft library for the role. `self.leadership` follows it only after all events of a call, and an earlier
+    /// Asks the Raft library for the role. `self.leadership` follows it only after all events of a turn, and an earlier
     /// event may have ended the leadership.
     pub(super) fn is_leader(&self) -> bool {
         self.raft.raft.state == StateRole::Leader
@@ -272,6 +276,7 @@ impl Core {
             return false;
         }
         let bytes = proposals.iter().map(EncodedProposal::encoded_bytes).sum();
+        // The entry carries the time of the leader, so that all nodes end a lease at the same position in the log.
         let mut batch = BatchBuilder::new(self.membership.version(), self.time, bytes);
         for proposed in proposals {
             batch.push(proposed);

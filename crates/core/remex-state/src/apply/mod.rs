@@ -6,13 +6,13 @@
 //!
 //! All writes of a command have the same revision. etcd refuses two writes of the same key in a
 //! transaction. Remex applies them in order: each put increases the version, the revision contains
-//! the last value, and the change log contains the key once.
+//! the last value, and the list of its changes contains the key once.
 //!
 //! Each proposal takes these steps, and writes nothing before the last one:
 //!
 //! 1. `auth` checks its footprint against the permissions, and `read_only` whether a mirror refuses it.
 //! 2. [`apply_op`] selects the code for its operation.
-//! 3. `attempt` answers a retry with the stored result, and checks the conditions.
+//! 3. `attempt` answers a retry (the same idempotency key) with the stored result, and checks the conditions.
 //! 4. `plan` selects the branches of transactions, and `quota` checks their effect.
 //! 5. `write` changes the keys, and `audit` records what has happened.
 //!
@@ -75,7 +75,7 @@ const PREFETCHED_COMMANDS: usize = 32;
 /// The result of applying one entry.
 #[derive(Debug)]
 pub struct AppliedEntry {
-    /// The result of each proposal, in order.
+    /// The result of each proposal with its revision, in order.
     pub receipts: Vec<(ProposalId, Receipt)>,
     /// All changes, ordered by revision.
     pub changes: Vec<Change>,
@@ -115,11 +115,12 @@ pub struct AppliedMembership {
 /// A proposal from a log entry.
 struct DecodedProposal {
     proposal: Proposal,
-    /// The encoded proposal without its origin. Its hash tells a retry from another request with the same idempotency key.
+    /// The encoded proposal without its origin, such as the caller and its address. Its hash tells a retry from another request
+    /// with the same idempotency key.
     request: Bytes,
 }
 
-/// Applies an operation whose sender has the permissions for it.
+/// Applies an operation whose sender has the permissions for it. `Stop` means that it was declined, or that the node cannot continue.
 fn apply_op<E: Engine>(attempt: &mut Attempt<'_, E>, op: Op) -> Result<Applied, Stop> {
     match op {
         Op::Writes { conditions, writes } => attempt.only_if(conditions).write(writes),
@@ -182,7 +183,7 @@ impl<E: Engine> State<E> {
         self.tables.meta.term = term;
         self.poisoned = false;
 
-        // The two can differ, because an import may raise the revision without a change.
+        // The last change can be older than the revision of the store, because an import may raise the revision without a change.
         let last_change = applied.changes.last().map_or(applied.revision, |change| change.revision);
         assert!(
             last_change <= self.tables.meta.revision,
@@ -272,7 +273,7 @@ impl<E: Engine> State<E> {
         entry: &mut AppliedEntry,
     ) -> Result<(), Fatal> {
         let undecodable = |source| Fatal::Entry { index, source };
-        // The keys and values in the buffer share the memory of the whole entry.
+        // The keys and values in the write buffer share the memory of the whole entry, so all of it counts for the buffer's size.
         self.layers.active.bytes += payload.len();
         let batch = Batch::decode(payload).map_err(undecodable)?;
         // The leader has put its time into the entry, so all nodes end a lease at the same position in the log.
@@ -302,7 +303,7 @@ impl<E: Engine> State<E> {
         let deletes = entry.changes.iter().filter(|change| change.record.is_none());
         let deleted_keys = deletes.map(|change| (change.key.bytes(), change.revision));
         find_gaps(layers, deleted_keys, tables.meta.revision);
-        // These two jobs can be large, so each entry does a small part of them.
+        // Counting the keys that are older than their quota, and trimming the audit log, can take long. So each entry does a part.
         tables.usage.count_older_keys(layers)?;
         tables.audit.trim(&audit_before, layers, &tables.settings.current, tables.meta.time_ms)?;
         tables.expire_history();
@@ -321,6 +322,7 @@ impl<E: Engine> State<E> {
         let reads = if is_own { Reads::new() } else { Reads::skipped() };
         let updated = updated_key(&proposal.op);
         let result = Attempt::run(self, proposal, request, reads, &mut entry.changes, apply_op);
+        // A revision that does not come from etcd ends a mirror, because etcd uses the same number for another change.
         mirror::end_after_other_write(&mut self.tables);
         let meta = &mut self.tables.meta;
         let receipt = match result {

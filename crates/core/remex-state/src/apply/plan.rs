@@ -6,6 +6,9 @@
 //!
 //! The plan is a list of branches: `true` for each transaction whose comparisons all hold, in the order of execution. The
 //! modules `quota` and `transaction` follow this list, and compare nothing again.
+//!
+//! A *touch* is one item of a footprint: an action with its keys and its lease, where 0 means no lease. An *abort* is a write
+//! that fails its transaction on purpose. `Stop` means that the command is declined, or that the node cannot continue.
 
 use remex_command::{Action, Declined, Footprint, Keys, Touch};
 use remex_engine::Engine;
@@ -23,6 +26,7 @@ const LEASE_OF_ABORTS: u64 = 0;
 
 /// Checks the footprint of one operation against the keys and the leases.
 pub(super) struct Planner<'a, E> {
+    /// The keys: the write buffers in memory, and the engine below them.
     layers: &'a Layers<E>,
     leases: &'a Leases,
     /// The records that the command has read so far, so that its writes need not read them again.
@@ -65,6 +69,7 @@ impl<'a, E: Engine> Planner<'a, E> {
             match self.check(Footprint::of_writes(std::slice::from_ref(write))) {
                 Err(Stop::Declined(Declined::Failed(Failure::LeaseNotFound(lease))))
                     if granted == Some(lease) => {}
+                // An abort is a renewal of this lease, so it also succeeds after the grant.
                 Err(Stop::Declined(Declined::Aborted)) if granted == Some(LEASE_OF_ABORTS) => {}
                 checked => checked?,
             }
@@ -87,6 +92,7 @@ impl<'a, E: Engine> Planner<'a, E> {
                 (Action::Compare(comparison), _) if succeeded => {
                     succeeded = self.compare(comparison)?
                 }
+                // A transaction has made all its comparisons, and the footprint continues with the selected branch.
                 (Action::Branch, _) => {
                     footprint.select(succeeded);
                     self.branches.push(succeeded);
@@ -95,7 +101,7 @@ impl<'a, E: Engine> Planner<'a, E> {
                 (Action::Abort, _) if self.leases.live(LEASE_OF_ABORTS).is_none() => {
                     return Err(Stop::Declined(Declined::Aborted));
                 }
-                // Outside of a transaction, the node splits a large range into steps before it proposes them.
+                // Only a range inside a transaction counts. The node splits other large ranges into steps before it proposes them.
                 (Action::Delete, Keys::Range(range)) if touch.is_nested => {
                     self.count_keys(range)?
                 }
@@ -169,7 +175,7 @@ impl<'a, E: Engine> Planner<'a, E> {
         Ok(true)
     }
 
-    /// Counts the existing keys of a range.
+    /// Subtracts the existing keys of a range from `keys_left`.
     fn count_keys(&mut self, range: &KeyRange) -> Result<(), Stop> {
         for found in self.layers.records(range) {
             found?;

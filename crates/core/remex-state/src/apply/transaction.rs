@@ -26,8 +26,8 @@ const ITEM_BYTES: usize = 128;
 
 /// Passes each read and write of the selected branches to `run`, and collects the results.
 ///
-/// `branches` is the plan, from which each transaction takes one item. This function descends into inner transactions
-/// itself, so `run` never gets one.
+/// `branches` is the plan, from which each transaction takes one item: `true` if all its comparisons hold. This function
+/// descends into inner transactions itself, so `run` never gets one.
 pub(super) fn execute(
     transaction: Transaction,
     branches: &mut impl Iterator<Item = bool>,
@@ -46,12 +46,13 @@ pub(super) fn execute(
     Ok(TransactionResult { succeeded, results })
 }
 
-/// Plans and executes a transaction without writes, which needs no log entry.
+/// Plans and executes a transaction without writes, which needs no log entry. `Stop` is a refusal or a fatal error.
 pub(super) fn read(
     state: &State<impl Engine>,
     transaction: Transaction,
 ) -> Result<TransactionResult, Stop> {
-    // In the log, the limit depends on the cluster version. Only this node executes a read, so the higher one applies.
+    // This limits the keys that comparisons visit in ranges. For a log entry, old cluster versions have a lower limit, but only
+    // this node executes a read, so it can always use the higher one.
     let keys_max = Write::LARGE_RANGE_KEYS_MAX;
     let branches = Planner::new(state, &mut Fetched::new(), keys_max)
         .without_writes()

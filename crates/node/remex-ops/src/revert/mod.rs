@@ -10,7 +10,8 @@
 //! A dry run ends after the first step. Further rules:
 //!
 //! - The state of a key is its value and its lease. `leases` has the rules for a lease that cannot return.
-//! - A revert above the limits of one write is refused, unless the caller asks for steps.
+//! - A revert above the limits of one write is refused, unless the caller asks for *steps*: one request and one revision
+//!   for each part of the range.
 //! - The earlier state comes from the history, or from the keys of a backup that the caller sends.
 
 mod leases;
@@ -118,7 +119,7 @@ pub struct Reverted {
     pub count: usize,
     /// The changes, from the current to the earlier values. The list ends early if it would be too large.
     pub changes: Vec<KeyDifference>,
-    /// What happens to keys with leases, and to keys beside the folder of the prefix.
+    /// What happens to keys with leases, and to keys such as `app/devices` that the prefix `app/dev` also selects.
     pub warnings: Vec<String>,
     /// With [`Revert::in_steps`], the start of the range of the next step. `None` after the last step.
     pub next: Option<Key>,
@@ -149,7 +150,7 @@ pub async fn revert_to_backup(
     saved: &SavedKeys,
     request_key: Option<RequestKey>,
 ) -> Result<Reverted, Error> {
-    // The guard protects only the range.
+    // The guard protects only the range, so the saved keys must be in it. `saved.end` is the first key that this step omits.
     let is_inside = |key: &Key| revert.range.contains(key.as_bytes());
     let is_before_end = |key: &Key| saved.end.as_ref().is_none_or(|end| key < end);
     let fits = saved.records.keys().all(|key| is_inside(key) && is_before_end(key));
@@ -175,6 +176,7 @@ async fn execute(
     let key = if revert.is_dry_run { None } else { request_key };
     let request =
         Request { range: revert.range.clone(), identifier: revert.identifier(saved), key };
+    // A follow-up does not count for the rate limit of the caller again.
     let follow_up = call.clone().with_follow_up(true);
     let mut result = Reverted::default();
     let mut attempts = 0;
@@ -193,7 +195,7 @@ async fn execute(
                 return repeated(&follow_up, revert, &written, result.to).await;
             }
         };
-        // A backup can come from a cluster with higher limits.
+        // A backup can come from a cluster with higher limits, so a dry run also lets the node check the writes.
         if revert.is_dry_run && saved.is_some() && result.count > 0 {
             let command = Command { writes: plan.writes(), ..Command::default() };
             Call::written(follow_up.check_write(command.into(), false).await?.outcome)?;
@@ -228,7 +230,8 @@ async fn with_oldest_target(call: &Call, range: &KeyRange, error: Error) -> Erro
     let Some(oldest) = error.revision.filter(|_| error.code == ErrorCode::Compacted) else {
         return error;
     };
-    // The error does not say which setting has ended the history, but the last page of the history does.
+    // The error does not say which setting has ended the history, but the last page of the history does. That advice
+    // fits only if the history ends at the same revision, and not because an admin has erased the earlier values.
     let mut last_page = ReadHistory::default();
     last_page.range = range.clone();
     last_page.start = Some(HistoryPosition { revision: Revision(0), after: None });
@@ -266,6 +269,7 @@ async fn prepare(
     if let Some(end) = &saved_end {
         covered.end = Some(end.bytes().clone());
     }
+    // Without steps, the plan keeps counting beyond the limits of one write, so that the refusal can name the numbers.
     let plan = Plan::new(call, &covered, result.revision, source, !revert.in_steps).await?;
     if !revert.in_steps
         && let Some(refusal) = plan.refusal(call)

@@ -14,6 +14,10 @@
 //! gets its changes in *steps* ([`Import`]), and writes to the disk only between two steps.
 //!
 //! A *conversion* is the engine of the future node while it is filled. The *swap* is the first start after etcd has stopped.
+//! The *check* (`--check`) and the *preparation* (`--prepare`) come before it, while etcd may still run.
+//!
+//! An *outline* describes a key of etcd without its value. The *sum* of the keys adds up a hash of each key's name, revisions,
+//! version, lease and value checksum, so that one number compares two stores.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -28,7 +32,8 @@ use super::progress::Progress;
 /// A step ends after this many changes. Each of them can replace a large value, which is then in memory too.
 const STEP_CHANGES: usize = 64;
 
-/// The first revision of the history is one step, so that a watch can start with it. A larger one is only copied.
+/// The first revision of the history is one step, so that a watch can start with it. If its values exceed this size, its
+/// keys are only copied, like all others.
 const FIRST_REVISION_BYTES_MAX: usize = 32 << 20;
 
 /// A conversion, and what is needed to begin it again. The methods that may do so take `self`, because the engine must be
@@ -65,7 +70,7 @@ impl Converter {
         if !self.is_part_of(etcd)? {
             self = self.discard(progress)?;
         }
-        // Otherwise the history begins within the log, and `add_log` must copy the keys.
+        // If `oldest` is only in the log, the database has nothing to repeat, and `add_log` copies the keys.
         if etcd.oldest() <= etcd.newest_stored() {
             self.advance(etcd, etcd.newest_stored(), progress)?;
         }
@@ -112,7 +117,7 @@ impl Converter {
     }
 
     /// Returns false if etcd never had the last revision of the conversion, or had other changes in it. The sum of the keys
-    /// would not show that once these keys are overwritten, but the history would be wrong.
+    /// would not show such other changes once their keys are overwritten, but the history would be wrong.
     fn is_part_of(&self, etcd: &EtcdSnapshot) -> io::Result<bool> {
         let revision = self.conversion.revision();
         if revision > etcd.newest_stored() {
@@ -215,7 +220,7 @@ impl Converter {
         }
     }
 
-    /// Copies the keys that have not changed after a revision.
+    /// Copies the keys of `first`, the state at the start of etcd's history, that have not changed after `revision`.
     fn copy_keys(
         &mut self,
         first: &EtcdSnapshot,

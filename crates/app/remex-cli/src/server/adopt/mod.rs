@@ -4,8 +4,10 @@
 //! member/     the files of etcd, which are only read
 //! remex.new/  the data directory of the node until the members have agreed, with the prepared data
 //! remex/      the data directory of the node
-//! proxy       keeps etcd from starting on its outdated files
+//! proxy       the guard: etcd refuses a directory with both this name and `member`, so it cannot start on its outdated files
 //! ```
+//!
+//! The *prepared data* is what `--prepare` has converted in advance, so that the swap takes less time.
 //!
 //! This module checks the directory and reads the files of etcd. Its submodules do the rest:
 //!
@@ -79,6 +81,7 @@ pub(crate) struct Adoption {
 /// The content of etcd's files.
 #[derive(Debug)]
 struct Found {
+    /// The ids, the members and the end of the log, as this member reports them for the agreement with the others.
     origin: Origin,
     /// The keys, leases and accounts. A failure matters only on the member with the newest log, because the others can
     /// fetch the data from there.
@@ -132,6 +135,7 @@ impl Adoption {
             TryLockError::Error(error) => self.unreadable(error),
         })?;
         if self.is_complete {
+            // If etcd has got other data since the adoption, each store may have writes that the other lacks.
             self.check_unchanged()?;
         } else {
             self.check_vacant()?;
@@ -139,11 +143,12 @@ impl Adoption {
             let this = self.clone();
             let reading = tokio::task::spawn_blocking(move || this.read());
             let found = reading.await.map_err(failed)??;
+            // If Remex has adopted the same files before, they lack its writes.
             self.check_current(&found.origin)?;
             Box::pin(swap::run(self, found, server)).await?;
         }
-        // This follows the swap, so that etcd can start again after a failed one. Every start repeats it, because the
-        // node may have crashed just before this line.
+        // The guard is set only after the swap, so that etcd can start again after a failed one. Every start sets it, because
+        // the node may have crashed just before this line.
         self.mark_outdated()?;
         self.close_to_others()?;
         Ok(lock)
@@ -192,6 +197,7 @@ impl Adoption {
 
     /// Checks the access to a file or a folder of etcd, so that a wrong owner is never reported as damage.
     fn check_readable(&self, path: &Path) -> Result<(), Inaccessible> {
+        // `within` extends the remedy to the folder that contains the path, so that one command corrects all its files.
         lookup::check_access(path, Need::Read)
             .map_err(|error| error.within(&self.wal_dir).within(&self.data_dir.join("member")))
     }
@@ -261,10 +267,10 @@ impl Adoption {
         let has_old_keys = member.has_old_keys().map_err(|error| self.unreadable(error))?;
         let state = member.read_state().map_err(|error| self.refuse(error).remedy(FLUSH));
         let EtcdMember { cluster, id, members, term, last, applied, .. } = member;
-        // All restored directories have the same log, so only the revision distinguishes them.
+        // Directories that were restored from snapshots of etcd all have the same log, so only the revision distinguishes them.
         let revision = state.as_ref().map_or(0, EtcdSnapshot::revision);
         let (last_term, last_index) = last;
-        // Later starts compare this text with a stored one, so its format must stay.
+        // Later starts compare this text with a stored one to see whether etcd has run since, so its format must stay.
         let fingerprint = format!(
             "cluster {cluster}, member {id}, term {last_term}, entry {last_index}, revision {revision}\n"
         );

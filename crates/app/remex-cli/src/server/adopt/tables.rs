@@ -2,6 +2,9 @@
 //!
 //! These tables are small and have no history. So `--prepare` does not store them, and the swap, which is the first start after
 //! etcd has stopped, reads them anew.
+//!
+//! A *conversion* is the engine of the future node while it is filled. *Accounts* are users, roles and permissions, which
+//! Remex calls its *rules*.
 
 use remex::Config;
 use remex::offline::adoption::{Conversion, Founding, SmallTables};
@@ -38,11 +41,14 @@ impl Adoption {
         }
         // etcd may have longer keys and larger values than the limits of this node allow.
         let limits = raise_limits(node.limits.clone(), &etcd.needs())?;
+        // As at the start of a node, a low limit for requests also lowers the default limit for values.
         Ok(limits.fitted())
     }
 
     /// Founds the cluster in memory: adds the tables and the members to a conversion that has all keys of etcd. Returns the
     /// tables, so that the caller can report or check them.
+    ///
+    /// `founding` has the members, and the entry after which the new log begins.
     pub(super) fn found(
         &self,
         conversion: &mut Conversion,
@@ -54,6 +60,8 @@ impl Adoption {
             let cause = format!("Remex cannot enable its users: {}", error.detail);
             self.refuse(cause).remedy("correct the user root in etcd")
         })?;
+        // Each lease gets its full time to live again, as after a restart of etcd. `compacted` is the revision at which clients
+        // have compacted etcd's history.
         let tables =
             SmallTables { leases: etcd.restarted_leases(), rules, compacted: etcd.compacted() };
         let limits = self.check_state(etcd, node)?;

@@ -1,8 +1,7 @@
-//! Invariants that are checked after every step, one file for each.
+//! Invariants that are checked after every step of the simulator, one file for each.
 //!
-//! The checks observe the nodes from outside. They record the log of each node ([`ExpectedLog`])
-//! and all committed entries ([`CommittedLog`]), and never ask the tested code. Each check looks
-//! only at what the last step has changed, so that it is fast enough to run after every step.
+//! The checks record the log of each node ([`ExpectedLog`]) and all committed entries ([`CommittedLog`]) from outside, and never
+//! ask the tested code. Each check looks only at what the last step has changed, so that it is fast enough to run after every step.
 //!
 //! A simulated node reports each event to [`Checks`], which passes it to the checks that it concerns. For one entry, these
 //! are in order:
@@ -161,15 +160,13 @@ impl Checks {
         self.records.push();
     }
 
-    /// Records that a node has lost its disk. Its entries stay recorded, because acknowledgements
-    /// of them may still be in transit.
+    /// Records that a node has lost its disk. Its entries stay recorded, because acknowledgements of them may still be in transit.
     pub(crate) fn mark_gone(&mut self, node: NodeId) {
         self.disks.lose(node);
         self.logs[node].is_gone = true;
     }
 
-    /// Checks that a node may delete its data: other voters have a quorum with all entries up to
-    /// `commit`.
+    /// Checks that a node may delete its data: other voters have a quorum with all entries up to `commit`.
     pub(crate) fn can_rejoin(
         &self,
         node: NodeId,
@@ -186,14 +183,13 @@ impl Checks {
         Ok(())
     }
 
-    /// Records that a node uses an older backup of its disk since this start of its process.
+    /// Records that a node uses an older backup of its disk since `run`, which identifies one start of its process.
     pub(crate) fn old_disk_restored(&mut self, node: NodeId, run: u64) {
         self.disks.restore_old(node, run);
         self.logs[node].is_old = true;
     }
 
-    /// Records that a node will clear its log, because its engine contains all entries up to
-    /// `index`.
+    /// Records that a node will clear its log, because its engine contains all entries up to `index`.
     pub(crate) fn clearing(&mut self, node: NodeId, index: Index, term: Term) {
         let log = &mut self.logs[node];
         let mut expected = HardState { commit: index, ..log.synced_hard_state };
@@ -239,14 +235,12 @@ impl Checks {
         }
     }
 
-    /// Whether a membership change exists that no node has applied. The change may be in a log or
-    /// in a message.
+    /// Whether a membership change exists that no node has applied. The change may be in a log or in a message.
     pub(crate) fn is_changing(&self) -> bool {
         self.last_change > self.state_machine.last()
     }
 
-    /// Whether the node was the only voter at its last applied entry, or at a later committed
-    /// entry.
+    /// Whether the node was the only voter at its last applied entry, or at a later committed entry.
     fn is_alone(&self, node: NodeId) -> bool {
         let applied = self.progress.applied(node);
         self.memberships.is_alone(node, applied, self.committed_log.last())
@@ -281,7 +275,7 @@ impl Checks {
         Ok(())
     }
 
-    /// Checks the log of a node after a restart.
+    /// Checks the log of a node after a restart. It begins at `first`. The hard state is the term, the vote and the commit index.
     pub(crate) fn recovered(
         &mut self,
         node: NodeId,
@@ -299,8 +293,7 @@ impl Checks {
         Ok(())
     }
 
-    /// Checks that a leader is the only one in its term, and that its log contains all committed
-    /// entries.
+    /// Checks that a leader is the only one in its term, and that its log contains all committed entries.
     pub(crate) fn leadership(&mut self, node: NodeId, run: u64, now: Leadership) -> CheckResult {
         if now.role != Role::Leader {
             return Ok(());
@@ -319,8 +312,7 @@ impl Checks {
         state_machine_safety::check_entry(node, &self.committed_log, entry.index, digest)
     }
 
-    /// Checks an entry after a node has applied it. Returns true if no other node has applied the
-    /// entry before.
+    /// Checks an entry after a node has applied it. Returns true if no other node has applied the entry before.
     pub(crate) fn applied(
         &mut self,
         node: NodeId,
@@ -333,7 +325,7 @@ impl Checks {
         self.state_machine.check_state(node, index, state_hash)
     }
 
-    /// Checks the outcomes and the changes of an entry when the first node has applied the entry.
+    /// Checks the outcomes and the changes of an entry when the first node has applied it. `coverage` counts the cases that occur.
     pub(crate) fn commands_applied(
         &mut self,
         entry: &Entry,
@@ -358,7 +350,7 @@ impl Checks {
         self.leases.applied(applied, now_us)
     }
 
-    /// Checks each command of an entry against its receipt. Returns the settings that the commands have changed.
+    /// Checks each command of an entry against its result, the receipt. Returns the settings that the commands have changed.
     fn batch_applied(
         &mut self,
         entry: &Entry,

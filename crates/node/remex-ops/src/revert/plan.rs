@@ -1,5 +1,10 @@
 //! [`Plan`]: the writes of a revert, up to the limits of one atomic write.
 //!
+//! A revert gives a range its earlier state with ordinary puts and deletes. Their *guard* makes them fail if the range has
+//! changed since it was read. A revert that is too large for one write can run in *steps*, each with its own plan.
+//!
+//! The reads of keys may be `Stale`, because they name their revision, and the caller has made a linearizable read before.
+//!
 //! A plan is made in two passes over the range, both in the order of the keys:
 //!
 //! 1. Find the keys that differ from their earlier state, and decide what to write for each.
@@ -63,6 +68,7 @@ impl Source<'_> {
         }
     }
 
+    /// Returns the next keys that differ. `rest` is the part of the comparison that earlier pages have not covered.
     async fn compare(self, call: &Call, rest: &Comparison) -> Result<ComparisonPage, Error> {
         match self {
             Self::History(_) => diff::compare(call, rest, READ_KEYS, Consistency::Stale).await,
@@ -76,7 +82,7 @@ impl Source<'_> {
 pub(super) struct Plan {
     /// Covers the range up to [`Plan::next`].
     pub(super) guard: Guard,
-    /// The keys with their current and their earlier records. The latter have the leases to write.
+    /// The keys in order, with the current record in `old` and the earlier one in `new`. The latter has the lease to write.
     pub(super) changes: Vec<ChangedKey>,
     /// `None` if the plan covers its whole range.
     end: Option<End>,
@@ -119,6 +125,7 @@ impl Plan {
     ) -> Result<(), Error> {
         let limits = call.service().limits();
         let mut leases = Leases::default();
+        // A deleted key whose lease has ended returns without a lease only if the user has named that key, and not a prefix.
         let is_single = self.guard.range.as_key().is_some();
         // The other half of the time is for the second pass and the write.
         let time_left = call.deadline().saturating_duration_since(now());
@@ -128,6 +135,7 @@ impl Plan {
         loop {
             let page = source.compare(call, &rest).await?;
             for mut change in page.keys {
+                // A lease that has ended cannot return, so the key may get another lease or none, or be skipped.
                 let decision = leases.decide(call, &change, is_single).await?;
                 if let Some(warning) = decision.warning() {
                     self.warn(&change.key, warning);
@@ -231,7 +239,7 @@ impl Plan {
         if is_replaced { bytes / 2 + bytes } else { bytes / 2 }
     }
 
-    /// Ends the plan before a key, unless it ends earlier.
+    /// Ends the plan before a key, unless it ends earlier. This shortens the range of the guard, and so the second pass.
     fn end_at(&mut self, key: Key, limit: Limit) {
         if !self.guard.range.contains(key.as_bytes()) {
             return;

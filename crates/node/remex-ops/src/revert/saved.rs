@@ -1,4 +1,7 @@
 //! [`SavedKeys`]: the earlier state of a revert that comes from a backup instead of the history.
+//!
+//! A revert gives a range of keys its earlier state. If that is too much for one write, it can run in *steps*, each for the
+//! next part of the range.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -22,6 +25,7 @@ pub struct SavedKeys {
 
 impl SavedKeys {
     /// Reads the next stored keys at the revision [`Comparison::from`], and returns how the saved ones differ.
+    /// `rest` is the part of the comparison that earlier pages have not covered.
     pub(super) async fn compare(
         &self,
         call: &Call,
@@ -29,10 +33,12 @@ impl SavedKeys {
     ) -> Result<ComparisonPage, Error> {
         let read = pair::page_at(rest.range.clone(), rest.after.clone(), rest.from);
         let saved = self.list(rest.after.as_ref(), read.limit);
+        // A stale read is enough, because it names its revision, and the revert has made a linearizable read before.
         let stored = call.list(read, Consistency::Stale).await?;
         Ok(pair::join(rest, stored, saved))
     }
 
+    /// Returns a page of the saved keys in the form of a read, so that it can be compared with a page of the store.
     fn list(&self, after: Option<&Key>, limit: usize) -> ListResponse {
         let start = after.map_or(Bound::Unbounded, Bound::Excluded);
         let mut rest = self.records.range::<Key, _>((start, Bound::Unbounded));
@@ -43,7 +49,8 @@ impl SavedKeys {
         ListResponse { revision: self.revision, items, more: rest.next().is_some(), count: None }
     }
 
-    /// Returns the bytes by which the store tells a retry from the revert to another backup.
+    /// Returns a hash of the keys and values. If an idempotency key is used again, the hash distinguishes a retry from a revert
+    /// to another backup.
     pub(super) fn digest(&self) -> Vec<u8> {
         let mut hash = Sha256::new();
         for (key, record) in &self.records {

@@ -1,8 +1,9 @@
 //! Transactions that can do more than the [`Transaction`] of the log, as those of etcd can. Each is still one log entry,
 //! or none if it only reads.
 //!
-//! A [`Request`] consists of steps. [`execute`] first reads what some of them need, then translates the request to a
-//! transaction of the log, and finally builds the results of the steps in [`Executed`]:
+//! A [`Request`] consists of comparisons, which select one of two *branches*, and of the *steps* in each branch: reads, writes
+//! and inner transactions. [`execute`] first reads what some steps need, then translates the request to a transaction of the
+//! log, and finally builds the results of the steps in [`Executed`]:
 //!
 //! | step | how it is done |
 //! |---|---|
@@ -32,8 +33,9 @@ use crate::range::{self, Query, Selection};
 
 /// Executes a transaction. [`Executed::read_large_ranges`] completes its results.
 ///
-/// `consistency` applies if no branch writes. Revisions below `oldest` count as compacted. `claim` reserves memory for the keys
-/// that are read, as in [`range::read`]. It is called only before anything is written, so the caller may begin again if it fails.
+/// `consistency` applies if no branch writes. Revisions below `oldest` count as compacted, because clients of etcd must not read
+/// before their last compaction. `claim` reserves memory for the keys that are read, as in [`range::read`]. It is called only
+/// before anything is written, so the caller may begin again if it fails.
 ///
 /// # Errors
 /// Returns the error of `claim`, of the write, or of the first impossible step in the selected branches.
@@ -60,6 +62,7 @@ pub async fn execute<E: From<Error>>(
             let command = command_of(transaction);
             let wants_previous = request.any(&Kind::needs_record);
             match call.write_with(command, wants_previous).await {
+                // The read below finds the cause of the abort.
                 Ok(Outcome::Failed { failure: Failure::ABORTED, .. }) => {}
                 Ok(outcome) => {
                     let (revision, result) = result_of(outcome)?;
@@ -109,7 +112,7 @@ fn may_list_too_many_keys(error: &Error) -> bool {
 }
 
 /// Deletes a range that is too large for a transaction, at several revisions. Returns the last of them, and the number of deleted
-/// keys. The previous records are read first, so they lack the writes between that read and the first step. Once the
+/// keys. The previous records are read first, so they lack the writes between that read and the first revision. Once the
 /// delete has begun, the cluster finishes it without the caller.
 ///
 /// # Errors
@@ -122,6 +125,7 @@ pub async fn delete_in_steps<E: From<Error>>(
 ) -> Result<(Revision, Selection), E> {
     let mut selection = Selection::default();
     if wants_previous {
+        // `None` reads the newest revision.
         let keys = (range.clone(), None);
         let all = Query::default();
         (_, selection) = range::read(call, keys, &all, Consistency::Linearizable, claim).await?;

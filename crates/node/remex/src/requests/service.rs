@@ -8,7 +8,10 @@
 //! 1. `admit` checks the permission and the rate, so that a denied request does not reach the leader.
 //! 2. `wait_readable` waits until the state of this node is as new as the consistency requires.
 //! 3. The node reads its own state.
-//! 4. It checks the permission again, because the state may now contain data from after its withdrawal.
+//! 4. It checks the permission again, because the state may now contain data from after the permission was withdrawn.
+//!
+//! `check_open` fails while the node shuts down. `check_running` discards the result of a read if the replica has stopped,
+//! because the files of the engine may have been replaced during the read.
 
 use std::sync::Arc;
 
@@ -39,7 +42,8 @@ impl NodeContext {
         request.run(self.requests.write(context, proposal).map_ok(Receipt::into_outcome))
     }
 
-    /// Opens a watch. For `includes_oldest`, see [`Service::watch_including_oldest`].
+    /// Opens a watch. With `includes_oldest`, it may start at the oldest readable revision, as in etcd. The changes of that revision
+    /// have no previous records.
     async fn open_watch(
         &self,
         context: &Context<'_>,
@@ -64,7 +68,8 @@ impl NodeContext {
 
         let (newest, history_end) = {
             let state = read(&replica.state);
-            // Ranges can have histories of different lengths, and the shortest one limits the watch.
+            // Ranges can have histories of different lengths, and the shortest one limits the watch. The *end* of a history is
+            // its oldest readable revision.
             let ends = watch.ranges.iter().map(|range| state.history_end(range));
             (state.revision(), ends.max_by_key(|end| end.revision).unwrap_or_default())
         };
@@ -76,6 +81,7 @@ impl NodeContext {
         } else if watcher.position() < history_end.revision {
             return Err(compacted(watcher.position(), &history_end));
         }
+        // This fails if a restore or a recovery has rolled that revision back.
         self.check_position(watcher.position())?;
         Ok(Box::new(watcher))
     }
@@ -109,7 +115,7 @@ impl Service for NodeContext {
             requests.admit(context, need).await?;
             let replica = requests.wait_readable(context, list.options.min_revision).await?;
             let page = replica.list(context, list.clone()).await;
-            // A denial also hides an error of the read.
+            // If the permission is gone, the caller gets the denial, even if the read has failed too.
             replica.authorize_read(context, need)?;
             page
         })
@@ -154,7 +160,7 @@ impl Service for NodeContext {
     }
 
     fn wait_for_capacity<'a>(&'a self, context: &'a Context<'a>) -> ResultFuture<'a, ()> {
-        // This is only a step of a write, which is counted when it arrives.
+        // This wait precedes a write. The metrics count that write, and the wait only if it fails.
         self.measurements.traffic.follow_up().run(async move {
             self.requests.check_open()?;
             self.requests.wait_for_capacity(context).await

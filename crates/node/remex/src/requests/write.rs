@@ -2,7 +2,7 @@
 //!
 //! 1. [`Path::of`] decides how the node carries out the operation: as one proposal, in several steps, or as a read.
 //! 2. The node *admits* the write: it checks permissions, rates and limits.
-//! 3. The write waits for its turn if it would disturb other clients.
+//! 3. The write waits if it would disturb other clients. Its *turn* is a place in this queue, not a turn of the replica.
 //! 4. It takes its path. All paths that change something end in [`RequestHandler::commit`].
 //!
 //! These checks use the state of this node, which may lag. They keep hopeless commands out of the log, and enforce the limits
@@ -44,7 +44,7 @@ enum Path<'a> {
     Accounts,
     /// One proposal, in which the default replaces a removed setting.
     Settings,
-    /// One proposal that only root may send this way.
+    /// One proposal that erases the earlier values of a key. Only root may send it as an ordinary write.
     Forget,
 }
 
@@ -57,6 +57,7 @@ impl<'a> Path<'a> {
             Op::Auth(_) | Op::Admin(_) => Self::Accounts,
             Op::Settings(_) => Self::Settings,
             Op::Forget(_) => Self::Forget,
+            // This only wraps an operation with conditions or a delete step for which its variant has no field.
             Op::Irregular(irregular) => Self::of(&irregular.op),
             Op::Transaction(_)
             | Op::ContinueDelete { .. }
@@ -94,7 +95,7 @@ impl<'a> Path<'a> {
 
     /// Returns whether the write must call [`RequestHandler::wait_for_turn`].
     fn takes_turns(self) -> bool {
-        // Neither proposal changes keys. The leader paces the later steps of a queued delete.
+        // Neither queuing a delete nor a command for accounts changes keys. The leader paces the later steps of a queued delete.
         !matches!(self, Self::QueuedDelete(_) | Self::Accounts)
     }
 }
@@ -103,7 +104,7 @@ impl<'a> Path<'a> {
 pub(super) struct DryRun {
     /// The revision of the state that has decided.
     pub(super) revision: Revision,
-    /// The branches that the write would select, or why it would be declined.
+    /// The branches that the comparisons of a transaction would select, or why the write would be declined.
     pub(super) branches: Result<Vec<bool>, Declined>,
 }
 
@@ -117,7 +118,7 @@ impl RequestHandler {
         mut proposal: Proposal,
     ) -> Result<Receipt, Error> {
         let path = Path::of(&proposal.op);
-        // The two guards hold the write's share of common limits until it has a result.
+        // `_addition` and `_permit` hold the write's share of common limits until it has a result.
         let (identity, _addition) = self.admit_write(context, &proposal, path).await?;
         let _permit = if path.takes_turns() {
             self.wait_for_turn(context, &identity, &proposal).await?
@@ -159,7 +160,8 @@ impl RequestHandler {
         if let Some(pause) = self.limits.contested_keys.find_pause(&proposal.op) {
             Box::pin(pause.wait(context.deadline)).await;
         }
-        // A short command can replace or delete much stored data.
+        // A short command can replace or delete much stored data. Such *bulk* commands take turns, or they would fill the write
+        // buffer faster than flushes empty it.
         if !self.must_measure(&proposal.op) {
             return Ok(None);
         }
@@ -186,15 +188,15 @@ impl RequestHandler {
             Ok(DryRun { revision: state.revision(), branches: state.forecast(&proposal)? })
         });
         let dry_run = reading.await?;
-        // The real write also returns a rejection by the rules as an error.
+        // The real write also returns a rejection by the rules (users, roles and tokens) as an error.
         if let Err(Declined::Failed(Failure::Rejected(error))) = dry_run.branches {
             return Err(*error);
         }
         Ok(dry_run)
     }
 
-    /// Checks permissions, rates and limits. If the write adds settings for prefixes, the [`Addition`] stands for them, and
-    /// the caller must keep it until the write has a result.
+    /// Checks permissions, rates and limits. If the write adds settings for prefixes, the [`Addition`] keeps concurrent requests
+    /// from counting on the same free space in their table. The caller must keep it until the write has a result.
     async fn admit_write(
         &self,
         context: &Context<'_>,
@@ -276,14 +278,14 @@ impl RequestHandler {
     }
 }
 
-/// Returns the setting and the prefix if a touch stores a value for them.
+/// Returns the setting and the prefix if a touch, which is one item of a footprint, stores a value for them.
 fn setting_value(touch: Touch<'_>) -> Option<(SettingId, &Bytes)> {
     let Action::Configure(setting, prefix, Some(_)) = touch.action else { return None };
     Some((setting, prefix))
 }
 
 /// Replaces the removal of one setting for all keys with its default. Without a stored value, each node would use its own
-/// option.
+/// option. The empty prefix stands for all keys.
 fn unset_to_default(op: &mut Op) {
     let op = if let Op::Irregular(irregular) = op { &mut irregular.op } else { op };
     let Op::Settings(changes) = op else { return };

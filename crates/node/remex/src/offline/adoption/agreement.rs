@@ -1,4 +1,7 @@
-//! Decides from the responses of the other members what a node does next.
+//! Decides from the responses of the other members what a node does next in an adoption.
+//!
+//! In each *round*, the node asks all members of the *other store* (etcd) for their *offers*, which say how far their logs
+//! reach. `Origin` describes this member and its cluster, as the files of the other store record them.
 //!
 //! The voter with the newest log creates the cluster. This is the rule of a Raft election, so that log has every
 //! committed entry. No vote is needed, because all nodes compare the same offers: those of all voters.
@@ -19,7 +22,7 @@ pub(super) type Offers = BTreeMap<NodeId, Participant>;
 
 /// A node that has responded with an offer.
 pub(super) struct Participant {
-    /// As the node describes itself, with its incarnation.
+    /// As the node describes itself, with its incarnation: the random number that identifies its data directory.
     pub(super) member: Member,
     pub(super) offer: Offer,
 }
@@ -76,7 +79,7 @@ fn describe_missing(voter: &Member, failures: &BTreeMap<String, String>) -> Stri
     format!("{name} at {peer_address} ({reason})")
 }
 
-/// Returns the cluster that this node creates after these offers.
+/// Founds a cluster: returns its first membership, and the term and the index after which its log begins.
 pub(super) fn found(
     origin: &Origin,
     offers: &Offers,
@@ -132,10 +135,12 @@ fn list_members(origin: &Origin, offers: &Offers, has_tls: bool) -> Result<Membe
     Ok(membership)
 }
 
-/// Returns the entry for a member that has sent no offer. Except in a rehearsal, this is a learner.
+/// Returns the entry for a member that has sent no offer. This is a learner, except in a trial before the swap, which asks no
+/// other member.
 fn describe_absent(stored: &Member, has_tls: bool) -> Result<Member, OpenError> {
     // A member without a name has never started. It gets no incarnation, so it is pending, as if it had just been added.
     if stored.name.is_empty() {
+        // Its peer URL serves as its name.
         let scheme = if has_tls { "https" } else { "http" };
         let name = format!("{scheme}://{}", stored.peer_address);
         return Ok(Member { name, ..stored.clone() });

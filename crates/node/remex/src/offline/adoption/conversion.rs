@@ -1,4 +1,7 @@
-//! [`Conversion`]: the engine of a future member, which gets the keys of the other store.
+//! [`Conversion`]: the engine of a future member, which gets the keys of the other store (etcd) in an adoption.
+//!
+//! The member with the newest log is the *creator* of the cluster, and its data becomes the *first state* of all members. The
+//! *key sum* is a checksum of all current keys, which shows whether two conversions are equal.
 //!
 //! A conversion has three phases:
 //!
@@ -7,7 +10,7 @@
 //! 2. After [`Conversion::hold`], changes stay in memory. They come from the end of this member's log, and count only if
 //!    this member creates the cluster.
 //! 3. [`Conversion::found`] on the creator, or `complete` on the others, adds leases, accounts, settings and members.
-//!    Only a real swap then writes the result, and a rehearsal drops it.
+//!    Only a real swap then writes the result, and a trial before the swap drops it.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -63,7 +66,7 @@ impl Conversion {
     /// Opens or creates the engine in a folder. It gets the sizes and the retention of a node with these settings, even if the
     /// folder is on another disk.
     pub fn open(folder: &Path, config: &Config) -> io::Result<Self> {
-        // A check converts in a temporary directory, and must still predict the result on the real disk.
+        // The option `--check` converts in a temporary directory, and must still predict the result on the real disk.
         let sizes = Disks::measure(config)?.sizes;
         create_durably(folder)?;
         // A small cache is enough, because the conversion reads few values twice.
@@ -80,7 +83,7 @@ impl Conversion {
             ..Options::default()
         };
         let state = State::open(Arc::clone(&engine), options, None).map_err(io::Error::other)?;
-        // Only the last phase sets a log position. Its data is not certain to be that of the cluster.
+        // Only phase 3 sets a log position. An engine that has one may have other data than the cluster.
         if state.applied() > Index(0) {
             return Err(io::Error::other("it belongs to a swap that was interrupted"));
         }
@@ -115,7 +118,7 @@ impl Conversion {
         KeySum { total: self.state.hash() }
     }
 
-    /// Applies the keys of a step.
+    /// Applies the keys of a step, which is the next part of the data of the other store.
     pub fn apply(&mut self, step: &Import) -> io::Result<()> {
         let mut sum = self.key_sum();
         let changes = self.state.load(step).map_err(io::Error::other)?;
@@ -136,7 +139,8 @@ impl Conversion {
         self.is_held = true;
     }
 
-    /// Fails with [`io::ErrorKind::StorageFull`] if the changes in memory would use the reserve of the disk.
+    /// Fails with [`io::ErrorKind::StorageFull`] if the changes in memory would use the reserve of the disk, without
+    /// which the disk counts as full.
     pub fn check_space(&self) -> io::Result<()> {
         let needed_bytes = self.state.buffer_bytes() as u64;
         if available_bytes(&self.folder)? <= needed_bytes {

@@ -1,8 +1,8 @@
-//! Responds on the peer port while the node waits for the other members.
+//! Responds on the peer port while the node waits for the other members of an adoption.
 //!
 //! No replica runs yet, so this small server takes the place of the node's listener. It speaks the usual protocol with
-//! the usual authentication, but serves only one request: it sends the [`Offer`] of this member. All other requests are
-//! refused in a way that makes their senders retry.
+//! the usual authentication, but serves only one request: it sends the [`Offer`] of this member, which says how far its
+//! log in the other store (etcd) reaches. All other requests are refused in a way that makes their senders retry.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -32,6 +32,7 @@ const CONNECTIONS_MAX: usize = 64;
 /// Pause after a connection could not be accepted.
 const PAUSE: Duration = Duration::from_millis(100);
 
+/// The reason in each refusal.
 const BUSY: &str = "the node is adopting the data of another store";
 
 /// What this node tells the other members about itself. Its own requests use the same handshake and security.
@@ -43,7 +44,7 @@ pub(super) struct Responder {
     pub(super) offer: Offer,
     /// The members that have not asked for the offer yet.
     pub(super) not_yet_seen: Mutex<BTreeSet<NodeId>>,
-    /// Is notified when one of them asks.
+    /// Is notified when one of them asks. That member has started, so this node can ask for its offer without further waiting.
     pub(super) newcomer: Notify,
 }
 
@@ -91,7 +92,7 @@ impl Responder {
         };
 
         let (remote, format) = Handshake::decode(encoded_handshake).map_err(io::Error::other)?;
-        // A member that has finished its adoption already connects to replicate the log.
+        // `Ask` is a connection for one request. A member that has finished its adoption also connects to replicate the log.
         if remote.purpose != Purpose::Ask {
             let refusal = HandshakeReply::Refused(Refusal::new(RefusalCode::Other, BUSY));
             return frame::write(&mut stream, |out| refusal.encode(format, out)).await;

@@ -4,6 +4,12 @@
 //! Raft assumes that each member is one process, which never forgets its votes and its acknowledged entries. So a
 //! node is refused if it has another or an older data directory than the member, or if a second process runs with a
 //! copy of that directory. It must also belong to this cluster, and support its version.
+//!
+//! - An *incarnation* is the random number that identifies a data directory.
+//! - A *mark* is the term and the entry that a member is known to have synced. A node below its mark has an older directory.
+//! - A *provisional* peer is missing in the membership that this node has applied.
+//! - *Vitals* are the status message of a peer, with the run ids of the processes to which it is connected. So a third node,
+//!   the *witness*, can reveal a second process.
 
 use std::sync::Arc;
 
@@ -124,9 +130,9 @@ impl Cluster {
             let Some(&(_, other_run_id)) = connection else { continue };
             let other_takes_precedence = match leader {
                 Some(leader) => witness.id == leader && vitals.leads && other_run_id != run_id,
-                // Without a leader, the higher number takes precedence, so that all nodes decide alike. But a faulty
-                // witness may report a false number. It is then usually connected to the process `run_id`, so
-                // that process must confirm that it has no such connection.
+                // Without a leader, the higher run id takes precedence, so that all nodes decide alike. A faulty witness
+                // may report a false run id while it is really connected to the process `run_id`. So that process must confirm
+                // that it has no connection from the witness.
                 None => {
                     other_run_id > run_id
                         && peers.get(&id).is_some_and(|suspect| {

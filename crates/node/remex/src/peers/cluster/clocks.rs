@@ -5,6 +5,8 @@
 //! - Each follower must know the current time of the log ([`Cluster::log_time`]). The entries cannot tell it, because a
 //!   quiet cluster has none, and a lagging member applies old ones.
 //!
+//! A *step* is a sudden jump of a clock, in either direction.
+//!
 //! The frame is `u8 0xf2, u64 own time, u64 time for new entries`, in milliseconds since 1970.
 
 use std::time::{Duration, Instant};
@@ -21,7 +23,7 @@ use crate::unpoisoned::lock;
 /// The first byte of the frame. No other message starts with it.
 pub(crate) const CLOCK_TAG: u8 = 0xf2;
 
-/// A peer reads the frame if it supports this version.
+/// Only a peer that supports this cluster version understands the frame, so the others do not get it.
 const SINCE: ClusterVersion = ClusterVersion(7);
 
 /// A smaller difference between two readings may come from the delay of a message.
@@ -38,7 +40,7 @@ const LEAD_MAX: Duration = Duration::from_secs(30);
 pub(super) struct Clocks {
     /// Its wall clock without sudden jumps, which no other member affects.
     own: Reading,
-    /// The time that it would give to a new entry.
+    /// The time that it would give to a new entry: `own`, but at most `LEAD_MAX` ahead of a majority of the voters.
     entries: Reading,
 }
 
@@ -134,7 +136,7 @@ impl Cluster {
         Reading::now(entries).leader_time(leader_clocks.map(|clocks| clocks.entries))
     }
 
-    /// Returns the size of a step forward of the wall clock that this node has not followed yet.
+    /// Returns how far the wall clock is ahead of `Clocks::own`, which has not yet followed a step forward.
     pub(crate) fn pending_step_ms(&self) -> u64 {
         let Some(clocks) = *lock(&self.clock) else { return 0 };
         let own_ms = clocks.own.time_at(Instant::now()).to_stored_ms();

@@ -2,9 +2,9 @@
 //!
 //! The number of missing entries says little, because it depends on the load. So time decides:
 //!
-//! - A member begins to lag once it needs a snapshot, or has acknowledged none of its missing entries for [`STUCK`].
+//! - A member begins to lag once it needs a snapshot, or has acknowledged none of its missing entries for [`STUCK`] (3 s).
 //!   A member with a slow disk still acknowledges entries, so it does not lag.
-//! - It then catches up in *rounds* (Raft thesis §4.2.1). In each round, it must receive the entries that the leader
+//! - A member that lags catches up in *rounds* (Raft thesis §4.2.1). In each round, it must receive the entries that the leader
 //!   had when the round began. It has caught up once a round takes less than [`STUCK`], or it has all entries.
 
 use std::collections::BTreeMap;
@@ -50,8 +50,8 @@ impl Lags {
         self.members.get(&id).is_some_and(|lag| lag.round.is_some())
     }
 
-    /// Takes the progress of all members, which is empty on a follower. Returns whether a member has begun or
-    /// ceased to lag.
+    /// Takes the progress of all members, which is empty on a follower, and the last entry of the leader. Returns whether a
+    /// member has begun or ceased to lag.
     pub(super) fn update(&mut self, progress: &[Progress], last: Index, now: Instant) -> bool {
         let step = match self.updated_at {
             Some(previous) => (now - previous).min(STEP_MAX),
@@ -101,7 +101,7 @@ impl Lag {
             }
         }
         if member.needs_snapshot || self.stalled >= STUCK {
-            // The first round counts as long, because the member has lacked its entries before it began.
+            // The member lacked its entries before the first round, so that round starts at `STUCK` and never counts as short.
             return Some(Round { goal: last, elapsed: STUCK });
         }
         None

@@ -1,8 +1,8 @@
 //! Sends messages to one peer.
 //!
-//! The driver thread writes directly to the socket if possible ([`PeerSender::send`]). That saves a thread
-//! switch for each message. If the socket buffer is full, the remaining bytes wait in a bounded queue, which
-//! the task of the connection sends ([`crate::peers::connections`]).
+//! A *frame* is one encoded message with its length. The driver thread writes frames directly to the socket if possible
+//! ([`PeerSender::send`]). That saves a thread switch for each message. If the socket buffer is full, the remaining bytes wait
+//! in a bounded queue, which the task of the connection sends ([`crate::peers::connections`]).
 
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -47,8 +47,8 @@ impl PeerSender {
         // One lock covers encryption and writing, because TLS records must arrive in the order of their encryption.
         let mut state = lock(&self.state);
         let Some(stream) = state.stream.clone() else { return };
-        // Frames are dropped only here, because the peer needs every TLS record, and the rest of a partly sent frame.
-        // An empty queue accepts any size, so that no message is too large to be sent at all.
+        // A full queue drops only new frames, before encryption, because the peer needs every TLS record and the rest of a
+        // partly sent frame. An empty queue accepts any size, so that no message is too large to be sent at all.
         if !state.queue.is_empty() && state.queue.len() + frames.len() > QUEUE_BYTES_MAX {
             self.record_failure();
             return;
@@ -57,7 +57,7 @@ impl PeerSender {
         let mut unsent = frames;
         if let Some(encryptor) = &mut state.encryptor {
             let Ok(encrypted) = encryptor.encrypt(frames) else {
-                // The peer closes the silent connection.
+                // This node need not close the connection: the peer does so when no more messages arrive.
                 self.record_failure();
                 return;
             };

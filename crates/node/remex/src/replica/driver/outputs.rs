@@ -3,6 +3,8 @@
 //! [`OutputHandler`] is the [`Host`] of a real node, and the simulator has another one. The replica calls it on the driver
 //! thread during a turn, so it never waits for another thread: it only fills queues and shared values. The trait describes
 //! when each method is called.
+//!
+//! The *status* is for the other threads of this node. The *vitals* are the status message that it sends to the other members.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -52,12 +54,13 @@ pub(crate) struct OutputHandler {
     pub(crate) status: Arc<PublishedStatus>,
     /// Passes changes to the watchers.
     pub(crate) hub: Arc<Hub>,
-    // Requests are checked against these three copies of the replicated state.
+    // Requests are checked against these three copies of the replicated state: the limits, the permissions and the time of the log.
     pub(crate) limits: Arc<NodeLimits>,
     pub(crate) rules: Arc<NodeRules>,
     pub(crate) clock: Arc<LogClock>,
     pub(crate) inbox: Arc<DriverInbox>,
     pub(crate) log: LogRunner,
+    /// Records the last applied entry for the recovery after a crash: see `record_recoverable`.
     pub(crate) applied_file: AppliedFile,
     /// The last entry that a recovery would apply without the help of other nodes.
     pub(crate) recoverable: Index,
@@ -86,7 +89,7 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
         let before = std::mem::replace(&mut self.leadership, core.leadership());
         if before != self.leadership {
             self.note_leadership(before);
-            // The vitals are the status message to the other members, which should not wait for its next interval.
+            // The other members should learn of the change at once, and not only with the next regular vitals.
             self.cluster.vitals_due.notify_one();
         }
     }
@@ -201,8 +204,9 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
 }
 
 impl OutputHandler {
-    /// Writes down which entries are about to be applied. The log alone would not show after a crash that they were
-    /// committed, and clients could then read older data than they have already seen.
+    /// Writes down which entries are about to be applied to the state; the consensus already counts them as applied.
+    /// The log alone would not show after a crash that they were committed, and clients could then read older data than they
+    /// have already seen.
     fn record_recoverable(&mut self, core: &Core) {
         if core.applied() <= self.recoverable {
             return;
@@ -229,6 +233,7 @@ impl OutputHandler {
             let bytes = change.record.as_ref().map_or(0, |record| record.value.bytes.len());
             self.limits.large_values.add(change.key.as_bytes(), bytes);
         }
+        // If a patch has failed because another write was faster, this node pauses its other writes of that key.
         self.limits.contested_keys.record(&applied.updates);
         // The rules come before the changes, or a watcher could get a change after it has lost its permission.
         if let Some(rules) = &applied.rules {
@@ -281,7 +286,8 @@ impl OutputHandler {
         let mut is_crowded = None;
         if at_tick {
             let of_members = core.progress();
-            // A blocked replica handles no acknowledgements, so all members would seem to lag.
+            // A replica is blocked while its write buffer is full. It then handles no acknowledgements, so all members would
+            // seem to lag.
             if !replica.is_blocked() {
                 self.cluster.record_progress(&of_members, core.last_index(), now);
             }
@@ -294,7 +300,8 @@ impl OutputHandler {
             if let Some(progress) = progress {
                 values.progress = progress;
             }
-            // The other members delay their large commands while the write buffer of this node is crowded.
+            // The other members delay their large commands while the write buffer of this node is crowded, which means
+            // that it exceeds its normal size by half.
             if let Some(is_crowded) = is_crowded
                 && is_crowded != values.is_crowded
             {

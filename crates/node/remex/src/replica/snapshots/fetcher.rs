@@ -44,7 +44,7 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// Number of reasons for failed attempts that are remembered, so that they are not logged again.
 const REASONS_MAX: usize = 8;
 
-/// The kind of the error of [`fetch`] if the other member has no snapshot.
+/// The kind of the error of [`fetch`] if the other member has no snapshot. The fetcher then tries another member.
 const NO_SNAPSHOT: io::ErrorKind = io::ErrorKind::ResourceBusy;
 
 /// The snapshot that the replica needs.
@@ -99,6 +99,7 @@ impl SnapshotFetcher {
                 // There is nothing to do until the next request, which starts without the failures of this one.
                 failure_log = FailureLog::default();
                 failed_source = None;
+                // This clears the obstacle that the node reports while it waits for a snapshot.
                 cluster.set_snapshot_wait(None);
                 if requested.changed().await.is_err() {
                     return;
@@ -133,8 +134,8 @@ impl SnapshotFetcher {
                     inbox.push(Input::SnapshotFetched { index });
                 }
                 Err(error) => {
-                    // The leader loses its turn only if it has no snapshot, for example because of its disk space. After
-                    // other errors, the download from the leader can continue where it has stopped.
+                    // Another source replaces the leader only if the leader has no snapshot, for example for lack of disk space.
+                    // After other errors, the download from the leader can continue where it has stopped.
                     if source.id != request.leader || error.kind() == NO_SNAPSHOT {
                         failed_source = Some(source.id);
                     }
@@ -161,6 +162,7 @@ fn choose_source(cluster: &Cluster, leader: NodeId, failed: Option<NodeId>) -> O
 
 /// Returns why the node `local` has no snapshot after an attempt that failed for `reason`.
 fn describe_failure(local: &str, reason: &str, snapshot_dir: &SnapshotDir) -> Obstacle {
+    // `refused_bytes` is the size of a snapshot for which the disk of this node has recently had no space.
     if snapshot_dir.refused_bytes().is_some() {
         let detail = format!("{local} has no disk space for the snapshot that it needs");
         return Obstacle::new(Cause::NoSpaceForSnapshot, detail);
@@ -227,6 +229,7 @@ impl FailureLog {
     /// Adds a failure. Each reason is reported once when it appears, and once more if the failures last.
     fn record(&mut self, reason: &str, now: Instant) -> Report {
         let since = *self.since.get_or_insert(now);
+        // `START_MAX` is the longest normal duration of a restart of the other node.
         let is_lasting = now.duration_since(since) >= START_MAX;
         let position = self.reasons.iter().position(|known| known.text == reason);
         let earlier = position.and_then(|position| self.reasons.remove(position));
@@ -316,6 +319,7 @@ async fn check_space(
         for (path, _) in snapshot_dir.parts()? {
             partial_bytes += path.metadata()?.len();
         }
+        // The first size is for the new engine, which is about as large as the snapshot. The second is for the download.
         replica_storage::check_space(&directory, bytes, bytes.saturating_sub(partial_bytes))
     };
     blocking(snapshot_dir, check).await

@@ -47,6 +47,7 @@ mod queued_deletes;
 mod quorum_durability;
 mod quotas;
 mod replay;
+mod results;
 mod state_machine_safety;
 mod synced_survives;
 mod timeline;
@@ -54,12 +55,10 @@ mod watches;
 
 use std::collections::BTreeMap;
 
-use remex_command::{
-    Batch, Index, Membership, NodeId, Op, Proposal, Revision, SettingChange, Term,
-};
+use remex_command::{Index, Membership, NodeId, Proposal, Revision, Term};
 use remex_consensus::{Entry, EntryKind, HardState, Leadership, Message, Role};
 use remex_engine::Engine;
-use remex_state::{AppliedEntry, Change, Retention, State};
+use remex_state::{Retention, State};
 
 pub(crate) use self::acknowledged_writes::AcknowledgedWrites;
 pub(crate) use self::backups::ExpectedJob;
@@ -74,7 +73,6 @@ pub(crate) use self::watches::ExpectedWatch;
 
 use self::authorization::Authorization;
 use self::backups::Backups;
-use self::command::LoggedCommand;
 use self::compaction_mark::CompactionMarks;
 use self::delete_steps::DeleteSteps;
 use self::election_safety::ElectionSafety;
@@ -90,8 +88,6 @@ use self::queued_deletes::QueuedDeletes;
 use self::quotas::Quotas;
 use self::replay::Replay;
 use self::state_machine_safety::StateMachineSafety;
-use crate::client::OpKind;
-use crate::coverage::Coverage;
 use crate::node_ids::ByNode;
 use crate::violation::{BrokenInvariant, CheckResult};
 
@@ -323,128 +319,6 @@ impl Checks {
             return Ok(false);
         }
         self.state_machine.check_state(node, index, state_hash)
-    }
-
-    /// Checks the outcomes and the changes of an entry when the first node has applied it. `coverage` counts the cases that occur.
-    pub(crate) fn commands_applied(
-        &mut self,
-        entry: &Entry,
-        applied: &AppliedEntry,
-        now_us: u64,
-        coverage: &mut Coverage,
-    ) -> CheckResult {
-        let index = entry.index;
-        self.replay.start_entry(&applied.changes);
-        // The first entry of a term has no data.
-        let settings = if entry.data.is_empty() {
-            Vec::new()
-        } else {
-            self.batch_applied(entry, applied, coverage)?
-        };
-        self.replay.end_entry(&applied.changes)?;
-        self.quotas.end_entry(index, &self.replay, self.authorization.rules());
-        // An import that overwrites keys ends the history, whatever the settings are.
-        let (_, oldest_revision) = self.imports.overwritten(index);
-        self.history.dropped(oldest_revision);
-        self.history.applied(index, applied.revision, &settings, now_us);
-        self.leases.applied(applied, now_us)
-    }
-
-    /// Checks each command of an entry against its result, the receipt. Returns the settings that the commands have changed.
-    fn batch_applied(
-        &mut self,
-        entry: &Entry,
-        applied: &AppliedEntry,
-        coverage: &mut Coverage,
-    ) -> Result<Vec<SettingChange>, BrokenInvariant> {
-        let index = entry.index;
-        let AppliedEntry { receipts, changes, .. } = applied;
-        let undecodable = |error| ("codec", format!("entry {index}: {error}"));
-        let batch = Batch::decode(entry.data.clone()).map_err(undecodable)?;
-        let command_ids = batch.commands.iter().map(|command| command.id);
-        let receipt_ids = receipts.iter().map(|(id, _)| *id);
-        ensure!(
-            command_ids.eq(receipt_ids),
-            "exactly_once",
-            "{batch:?} has the receipts {receipts:?}"
-        );
-        self.acknowledged.applied(index, &batch, receipts);
-
-        let mut settings = Vec::new();
-        for (encoded, (id, receipt)) in batch.commands.into_iter().zip(receipts) {
-            self.exactly_once.check_id(*id, index)?;
-            let logged = Proposal::decode(encoded.command).map_err(undecodable)?;
-            let proposal = self.original(logged);
-            let rules = self.authorization.rules();
-            let user_id = rules.sender(&proposal).map_or(0, |user| rules.id(user));
-            let command = LoggedCommand { index, proposal, receipt, user_id };
-            self.command_applied(&command, changes, coverage)?;
-            if let Some(Op::Settings(changed)) = command.executed() {
-                settings.extend_from_slice(changed);
-            }
-        }
-        Ok(settings)
-    }
-
-    /// Checks and replays one command. `changes` are those of its whole entry.
-    fn command_applied(
-        &mut self,
-        command: &LoggedCommand<'_>,
-        changes: &[Change],
-        coverage: &mut Coverage,
-    ) -> CheckResult {
-        let is_allowed = self.authorization.applied(command, coverage)?;
-        if !is_allowed {
-            return Ok(());
-        }
-        let op = &command.proposal.op;
-        let replay = &mut self.replay;
-        if command.executed().is_some() {
-            coverage.ops[OpKind::of(op) as usize] += 1;
-        }
-        // One delete in steps spans several commands, so these have checks of their own.
-        match op {
-            Op::DeleteStep { step, writes } => {
-                return self.delete_steps.applied(command, step, writes, replay, coverage);
-            }
-            Op::QueueDelete(range) => return self.queued_deletes.queued(command, range, replay),
-            Op::ContinueDelete { keys_max } => {
-                return self.queued_deletes.continued(command, *keys_max, replay, coverage);
-            }
-            _ => {}
-        }
-        self.exactly_once.check(command, coverage)?;
-        self.compaction_marks.applied(command, coverage)?;
-        self.backups.applied(command, coverage)?;
-        self.quotas.applied(command, replay, self.authorization.rules(), coverage)?;
-        match command.executed() {
-            // The command was declined, or was a retry, so the model does not change.
-            None => Ok(()),
-            Some(Op::Import(import)) => {
-                self.imports.applied(command, import, changes, replay, coverage)
-            }
-            Some(Op::Forget(key)) => {
-                self.erasures.applied(command.index, key, replay, coverage);
-                replay.apply(command)
-            }
-            Some(_) => replay.apply(command),
-        }
-    }
-
-    /// Keeps a proposal that a planted bug alters. Returns the request id for the altered copy.
-    pub(crate) fn keep_original(&mut self, proposal: Proposal) -> String {
-        let request_id = self.originals.len().to_string();
-        self.originals.insert(request_id.clone(), proposal);
-        request_id
-    }
-
-    /// Returns the proposal as its client has sent it. The checks must expect that one, or they would miss the planted bug.
-    fn original(&self, logged: Proposal) -> Proposal {
-        let Some(origin) = &logged.origin else { return logged };
-        match self.originals.get(&origin.request_id) {
-            Some(original) => original.clone(),
-            None => logged,
-        }
     }
 
     /// Checks the keys and the other tables of a node, after its start and after each turn.

@@ -224,7 +224,8 @@ impl<S: Storage, R> Replica<S, R> {
         if state.is_flushing() {
             return false;
         }
-        // A change is urgent if it may withdraw access, or erases values.
+        // A change that may withdraw access is urgent, because a node that restarts without a quorum may not apply it again.
+        // An erasure is urgent too, because the engine keeps the erased values at least until the next flush.
         if flush_is_wanted || state.has_urgent_changes() {
             return true;
         }

@@ -2,7 +2,6 @@
 
 use std::sync::OnceLock;
 
-use super::Reader;
 use crate::listed_enum;
 
 /// A process has one command line, and every message of its node names the options of that one.
@@ -55,13 +54,5 @@ impl FrontEnd {
     /// Returns the command line that has started this process.
     pub fn of_process() -> Self {
         OF_PROCESS.get().copied().unwrap_or(Self::Serve)
-    }
-
-    /// Returns the command line whose options a message must name.
-    pub fn current() -> Self {
-        match Reader::current() {
-            Reader::Operator(front_end) => front_end,
-            Reader::Program | Reader::Http | Reader::Terminal => Self::of_process(),
-        }
     }
 }

@@ -52,6 +52,16 @@ impl Reader {
     }
 }
 
+impl FrontEnd {
+    /// Returns the command line whose options a message must name.
+    pub fn current() -> Self {
+        match Reader::current() {
+            Reader::Operator(front_end) => front_end,
+            Reader::Program | Reader::Http | Reader::Terminal => Self::of_process(),
+        }
+    }
+}
+
 impl Drop for Entered {
     fn drop(&mut self) {
         CURRENT.set(self.0);

@@ -52,8 +52,9 @@ impl Planner<'_> {
         let mut releases = BTreeSet::new();
         for change in self.changes.values() {
             // Only the undo of a whole namespace is a request for its releases. `undo secrets` selects the records by accident.
+            // `parts` lists the selected kinds and objects, so it is empty if the user has selected all kinds.
             let is_in_selected_namespace = selection.parts.is_empty();
-            // A change has a reason if the user has not selected its object, such as the contents of a selected namespace.
+            // If the user has named the Namespace object itself, the planner adds its contents, each with a reason.
             let is_in_restored_namespace = change.reason.is_some();
             if is_in_selected_namespace || is_in_restored_namespace {
                 releases.extend(Release::of_record(&change.id));

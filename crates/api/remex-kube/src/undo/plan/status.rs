@@ -36,6 +36,7 @@ impl Planner<'_> {
                 }
                 version = advanced;
             }
+            // A kubelet never cancels the stop of a Pod, so the undo waits until such a Pod is gone, and then creates it again.
             let starts_again = change.current.is_none() || change.is_stopping;
             // The Pod had a node, which is its `binding`, and had not finished.
             if version.role() == Role::Pod

@@ -177,7 +177,8 @@ impl Converter {
         progress.begin(prepared, first.keys() + changes, key_bytes as u64 + change_bytes);
         self.copy_keys(&first, copy_revision, progress)?;
         if let Some(changes) = last_changes {
-            // After an empty copy, the store would not know that the revision has no changes.
+            // A copy step drops the history, but the store keeps its changes for watches if they all belong to the next
+            // revision. An empty copy step keeps nothing, so a revision without changes needs a history step.
             let step = if changes.is_empty() {
                 history_step(first.newest())
             } else {

@@ -9,6 +9,8 @@
 //! - A pending member, which was added before its node started, is no peer until a node *claims* its id.
 //!
 //! Peers send each other a status message ([`Vitals`]) every second, so silence shows that a peer is gone.
+//! The message also has the *marks*: the last known log position of each member. A member whose log ends before its mark has
+//! lost synced data and could vote twice, so it is excluded.
 //!
 //! | module | content |
 //! |---|---|

@@ -3,6 +3,7 @@
 use axum::Extension;
 use http::StatusCode;
 use http::request::Parts;
+use remex_input::hint::for_http;
 use remex_kube::read::{self, Shown};
 use remex_kube::{Part, Selection, Selector, View};
 use remex_model::{Consistency, Error, ErrorCode, KeyRange, List, Revision};
@@ -81,7 +82,7 @@ pub(crate) async fn get(Extension(call): Extension<Call>, parts: Parts) -> Handl
     if is_first && selection.parts.is_empty() {
         if page.objects.is_empty() {
             let error = absent("the key", revision);
-            return Err(error.hint("GET /v1/history/{key} lists its revisions").into());
+            return Err(error.hint(for_http("GET /v1/history/{key} lists its revisions")).into());
         }
         // Any key can be asked for, so another format is no damage.
         page.objects.retain(|object| !object.is_foreign);
@@ -116,8 +117,9 @@ async fn parse_request(call: &Call, query: &Query<'_>) -> Result<(read::Request,
         (None, Some(key)) if selector == Selector::default() => key,
         (None, _) => {
             let detail = "the request must select either by `kind` or by `key`";
-            return Err(Error::new(ErrorCode::BadRequest, detail)
-                .hint("send GET /v1/kube/objects?kind=deployment&namespace=shop&name=web"));
+            return Err(Error::new(ErrorCode::BadRequest, detail).hint(for_http(
+                "send GET /v1/kube/objects?kind=deployment&namespace=shop&name=web",
+            )));
         }
     };
     let has_kinds = !read.selection.parts.is_empty();
@@ -145,7 +147,7 @@ async fn check_names(call: &Call, selection: &Selection, page: &read::Page) -> R
         if call.list(list, Consistency::Stale).await?.items.is_empty() {
             let place = id.namespace.as_ref().map(|it| format!(" in the namespace {it}"));
             let error = absent(&format!("{id}{}", place.unwrap_or_default()), page.revision);
-            return Err(error.hint("GET /v1/kube/log shows whether it was deleted"));
+            return Err(error.hint(for_http("GET /v1/kube/log shows whether it was deleted")));
         }
     }
     Ok(())

@@ -10,6 +10,7 @@ use axum::body::Body;
 use axum::extract::{Request, State};
 use http::StatusCode;
 use http::request::Parts;
+use remex_input::hint::Reader;
 use remex_kube::undo::{Action, Extract, Plan, Target, Undo, Writer};
 use remex_kube::{Part, Selection};
 use remex_model::auth::{Need, Verb};
@@ -33,7 +34,8 @@ pub(crate) async fn execute(
     request: Request,
 ) -> HandlerResult {
     // The task completes the undo even if the client disconnects.
-    let task = tokio::spawn(async move { Box::pin(respond(&shared, &call, request)).await });
+    let responding = Box::pin(async move { respond(&shared, &call, request).await });
+    let task = tokio::spawn(Reader::current().scope(responding));
     task.await.map_err(|error| {
         let code = if error.is_panic() { ErrorCode::Internal } else { ErrorCode::Draining };
         Error::new(code, format!("the undo was stopped: {error}")).effect_unknown()

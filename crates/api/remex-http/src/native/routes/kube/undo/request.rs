@@ -3,6 +3,7 @@
 use base64::engine::general_purpose::STANDARD;
 use base64::{DecodeError, Engine};
 use bytes::Bytes;
+use remex_input::hint::for_http;
 use remex_kube::undo::{Extract, Options, Target, Undo};
 use remex_kube::{Registry, Selector};
 use remex_model::{Error, ErrorCode, Limits, Moment, Revision};
@@ -202,5 +203,5 @@ fn into_extract(objects: Vec<BackupObjectBody>) -> Result<Extract, Error> {
 }
 
 fn invalid(detail: &str) -> Error {
-    Error::new(ErrorCode::BadRequest, detail).hint(BODY_HINT)
+    Error::new(ErrorCode::BadRequest, detail).hint(for_http(BODY_HINT))
 }

@@ -112,9 +112,7 @@ fn hints_of_a_server_that_name_http_are_marked() {
     const HTTP: [&str; 6] = ["GET /", "/v1/", "the header", "the body", "parameter", "=true"];
     let mut mistakes = Vec::new();
     for file in SourceFile::all() {
-        // The commands of `remex kube` have their own hints for the errors of these routes.
-        let is_replaced = file.is_in(&["api/remex-http/src/native/routes/kube/"]);
-        if is_replaced || !file.is_in(&["core/", "node/", "api/remex-http/", "api/remex-kube/"]) {
+        if !file.is_in(&["core/", "node/", "api/remex-http/", "api/remex-kube/"]) {
             continue;
         }
         for literal in file.literals.iter().filter(|literal| literal.follows(".hint(")) {

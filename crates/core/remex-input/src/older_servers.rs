@@ -28,12 +28,12 @@ const HTTP_TEXTS: &[&str] = &[
     "`oldest_revision`",
 ];
 
-/// The reason with which a node refuses a stranger. Older nodes recognize the refusal by this text, so it is part of the
-/// protocol between nodes.
+/// The reason with which a node refuses a stranger. The refusal has the format of the first release and no code of its own,
+/// so this text is a constant of the protocol between nodes. Operators see another sentence, which may change.
 pub const AUTHENTICATION_REFUSAL: &str =
     "authentication failed; all nodes need --tls with the same CA, or the same --peer-secret-file";
 
-/// Returns whether a node has refused a connection because it requires authentication. Newer nodes send a code.
+/// Returns whether a node has refused a connection because it requires authentication.
 pub fn is_authentication_refusal(reason: &str) -> bool {
     reason == AUTHENTICATION_REFUSAL
 }

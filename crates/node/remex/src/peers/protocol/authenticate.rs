@@ -131,20 +131,10 @@ pub(crate) async fn accept(
             }
         }
     }
-    refuse(&mut socket, first).await?;
+    // Every stranger gets the same bytes, whatever it has sent and whichever method this node uses.
+    let refusal = HandshakeReply::Refused(Refusal::new(RefusalCode::Other, AUTHENTICATION_REFUSAL));
+    frame::write(&mut socket, |out| refusal.encode(Format::Fixed, out)).await?;
     Err(denied())
-}
-
-/// Sends the only reply that a stranger receives.
-async fn refuse(socket: &mut TcpStream, first: &[u8]) -> io::Result<()> {
-    let extensible = [MAGIC, Format::Extensible as u32].map(u32::to_le_bytes).concat();
-    // Only the extensible format lets an older node ignore a code that it does not know.
-    let (format, code) = match first.starts_with(&extensible) {
-        true => (Format::Extensible, RefusalCode::Authentication),
-        false => (Format::Fixed, RefusalCode::Other),
-    };
-    let reply = HandshakeReply::Refused(Refusal::new(code, AUTHENTICATION_REFUSAL));
-    frame::write(socket, |out| reply.encode(format, out)).await
 }
 
 /// Returns the error for a stranger that has not proved its identity.

@@ -140,11 +140,7 @@ async fn exchange(
 }
 
 fn requires_authentication(refusal: &Refusal) -> bool {
-    match refusal.code {
-        RefusalCode::Authentication => true,
-        RefusalCode::Other => older_servers::is_authentication_refusal(&refusal.reason),
-        _ => false,
-    }
+    refusal.code == RefusalCode::Other && older_servers::is_authentication_refusal(&refusal.reason)
 }
 
 /// Limits how long sent bytes can stay unacknowledged before the connection breaks. Without this limit, a

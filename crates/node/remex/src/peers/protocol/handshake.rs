@@ -247,7 +247,8 @@ pub(crate) enum RefusalCode {
     RolledBack(Mark),
     /// Another process is connected as the same member.
     Clone,
-    /// One of the nodes lacks the certificate or the peer secret that the other requires.
+    /// One of the nodes lacks the certificate or the peer secret that the other requires. This code exists only inside a node:
+    /// a stranger must get the refusal of release 0.1, which every release can read.
     Authentication,
 }
 
@@ -281,7 +282,7 @@ impl Refusal {
 impl RefusalCode {
     fn encode(self, encoder: &mut Encoder<'_>) {
         match self {
-            Self::Other => encoder.u8(0),
+            Self::Other | Self::Authentication => encoder.u8(0),
             Self::Waiting => encoder.u8(1),
             Self::OtherCluster => encoder.u8(2),
             Self::NotAMember => encoder.u8(3),
@@ -291,7 +292,6 @@ impl RefusalCode {
                 encode_mark(mark, encoder);
             }
             Self::Clone => encoder.u8(6),
-            Self::Authentication => encoder.u8(7),
         }
     }
 
@@ -304,7 +304,6 @@ impl RefusalCode {
             4 => Self::Removed,
             5 => Self::RolledBack(decode_mark(decoder)?),
             6 => Self::Clone,
-            7 => Self::Authentication,
             other => return Err(DecodeError::unknown("refusal", other)),
         })
     }
@@ -420,7 +419,6 @@ mod tests {
             refused(RefusalCode::Removed),
             refused(RefusalCode::RolledBack(handshake().position)),
             refused(RefusalCode::Clone),
-            refused(RefusalCode::Authentication),
         ] {
             for format in [Format::Fixed, Format::Extensible] {
                 let mut out = Vec::new();

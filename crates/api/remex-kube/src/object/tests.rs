@@ -134,7 +134,10 @@ fn difference_names_fields_and_list_items() {
         paths,
         ["spec.replicas", "containers[log]", "containers[web].image", "status.readyReplicas"]
     );
-    assert!(difference.summary.starts_with("spec.replicas: 2 → 3, "), "{difference:?}");
+    assert!(
+        difference.summary.ends_with(r#"image: "nginx:1" → "nginx:2", and 2 more"#),
+        "{difference:?}"
+    );
     assert!(difference.hunks[0].lines.contains(&"+  replicas: 3".to_owned()));
 }
 

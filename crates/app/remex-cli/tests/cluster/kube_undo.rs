@@ -161,7 +161,7 @@ fn revision_is_taken_back_and_printed_commands_work() {
     assert!(password("a").contains("b2xk"));
 
     for (options, code) in
-        [("99", 3), ("1", 3), ("4 --to 3", 2), ("-n shop", 2), ("-l a:b --to 3", 2)]
+        [("99", 3), ("1", 3), ("4 --to 3", 2), ("-n shop", 2), ("-l a:b --to 3", 1)]
     {
         assert_eq!(
             remex(node, &format!("kube undo {options} --yes")).code,

@@ -50,8 +50,13 @@ fn names_stay_text_in_commands_certificates_and_the_audit_log() {
     succeed(run(&["auth", "role", "add", "plain"]));
     assert!(run(&["auth", "user", "remove", "no body"]).stderr.contains("does not exist"));
     assert!(run(&["quota", "set", "a b", "--prefix=a"]).stderr.contains("name of a quota"));
-    let first = run(&["auth", "role", "add", "a, root"]);
-    assert!(first.stderr.contains("before 0.5"), "{first:?}");
+    let cluster_version = || {
+        let status: Value = serde_json::from_str(&run(&["status", "-o", "json"]).stdout).unwrap();
+        status["cluster_version"].as_u64().unwrap()
+    };
+    assert!(cluster_version() < 8);
+    succeed(run(&["auth", "role", "add", "a, root"]));
+    assert_eq!(cluster_version(), 8);
 
     for name in NAMES {
         succeed(run(&["auth", "role", "add", name]));

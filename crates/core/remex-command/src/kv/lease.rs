@@ -147,7 +147,9 @@ mod tests {
         assert_eq!(ttl_ms(0), Ok(2_000));
         assert_eq!(ttl_ms(30), Ok(30_000));
         assert_eq!(ttl_ms(9_000_000_000), Ok(9_000_000_000_000));
-        assert!(ttl_ms(9_000_000_001).is_err_and(|detail| detail.contains("9000000000 s")));
+        assert!(
+            ttl_ms(9_000_000_001).is_err_and(|detail| detail.ends_with("the limit is 104166d16h"))
+        );
     }
 
     #[test]

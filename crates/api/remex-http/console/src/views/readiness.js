@@ -43,6 +43,6 @@ export async function showReadiness(element, workloads, prefix, isVisible) {
  * @returns {HTMLElement}
  */
 function showItem({ object, ready, detail }) {
-  return h('p', { class: 'subjects' }, badge(ready ? 'ready' : 'not ready', ready ? 'good' : 'warn'),
-    h('span', { class: 'key' }, object), h('small', { class: 'muted' }, detail));
+  return h('p', {}, badge(ready ? 'ready' : 'not ready', ready ? 'good' : 'warn'), ' ',
+    h('span', { class: 'key' }, object), ' ', h('small', { class: 'muted' }, detail));
 }

@@ -38,12 +38,7 @@ impl Planner<'_> {
             }
             // A kubelet never cancels the stop of a Pod, so the undo waits until such a Pod is gone, and then creates it again.
             let starts_again = change.current.is_none() || change.is_stopping;
-            // The Pod had a node, which is its `binding`, and had not finished.
-            if version.role() == Role::Pod
-                && version.binding.is_some()
-                && version.outcome.is_none()
-                && starts_again
-            {
+            if version.role() == Role::Pod && version.outcome.is_none() && starts_again {
                 let has_lost_node = self.has_lost_node(&version).await?;
                 version = compute(move || as_new_pod(version, has_lost_node)).await?;
             }
@@ -113,6 +108,10 @@ fn records_work(version: &Version) -> bool {
 
 /// Returns a Pod with the status of one that has just been created. Without its Node, the scheduler finds another one.
 fn as_new_pod(pod: Arc<Version>, has_lost_node: bool) -> Arc<Version> {
+    // A Pod that was still waiting for a Node, its `binding`, has nothing outdated in its status.
+    if pod.binding.is_none() && pod.json()["status"]["phase"] != "Running" {
+        return pod;
+    }
     let Some(mut draft) = Draft::open(pod.bytes()) else { return pod };
     let class = draft.get(&["status", "qosClass"]).cloned();
     draft.set(&["status"], Some(Tree::empty()));

@@ -266,7 +266,7 @@ fn remove(json: &mut Value, parent: &str, names: &[&str]) {
     }
 }
 
-/// `kubectl apply` keeps a field that the manifest lacks, but removes one that is null. So each field that only `current` has
+/// `kubectl apply` keeps a field that the manifest lacks, but removes a null field. So each field that only `current` has
 /// becomes null. Returns true if a list of `current` has a further item, which this cannot remove.
 fn remove_newer_fields(manifest: &mut Value, current: &Value) -> bool {
     let mut keeps_items = false;

@@ -10,9 +10,9 @@
 //!
 //! Terms:
 //! - An *entry* is a revision in the output of `remex kube log`, and has nothing to do with the Raft log.
-//! - A *derived* object is one that a built-in controller makes from its owner, such as the ReplicaSet of a Deployment.
+//! - A *derived* object is made from its owner by a built-in controller, such as the ReplicaSet of a Deployment.
 //! - A *record* of Helm is the Secret or ConfigMap in which Helm stores one version of a release.
-//! - An *automatic* object is one that Kubernetes creates again after a deletion, such as the service account `default`.
+//! - An *automatic* object is created again by Kubernetes after a deletion, such as the service account `default`.
 //! - A *definition* is a CustomResourceDefinition, a *claim* a PersistentVolumeClaim, and a *volume* a PersistentVolume.
 //! - A *container* is a namespace or a definition, and its *contents* can exist only while it does. Where the text is about
 //!   Pods, the word has its usual meaning.

@@ -237,7 +237,7 @@ impl Running {
         change: &Change,
         history_since: Option<Revision>,
     ) -> Option<(Cause, Vec<&Pod>)> {
-        // A kubelet that has cached an immutable object gives it to every Pod, even to one that starts later.
+        // A kubelet that has cached an immutable object gives it to every Pod, even to a Pod that starts later.
         if change.current.as_ref().is_some_and(|current| current.is_immutable) {
             return Some((Cause::ImmutableObject, self.users_of(&change.id)));
         }

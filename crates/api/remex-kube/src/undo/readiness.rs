@@ -108,7 +108,7 @@ pub async fn readiness(call: &Call, selector: &Selector) -> Result<Readiness, Er
     Ok(Readiness { revision, lacks_nodes, objects: objects.collect() })
 }
 
-/// The detail of an object that is ready, or of one that is not.
+/// The detail of an object, which is `Ok` if the object is ready.
 type State = Result<String, String>;
 
 fn state_of_workload(workload: &Workload, pods: &[Pod]) -> State {

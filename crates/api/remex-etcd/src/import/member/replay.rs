@@ -152,7 +152,7 @@ impl<'a> Replay<'a> {
     }
 
     fn compact(&mut self, revision: i64) {
-        // etcd refuses a future revision, and one that is compacted already.
+        // etcd refuses a revision that is in the future, or already compacted.
         if revision <= self.state.revision && revision > self.state.compacted {
             self.state.compacted = revision;
         }

@@ -55,7 +55,7 @@ impl Row {
     }
 }
 
-/// The revisions of the last compaction that etcd has begun, and of the last one that it has finished.
+/// The revisions of etcd's last begun compaction, and of its last finished compaction.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Compaction {
     scheduled: Vec<u8>,

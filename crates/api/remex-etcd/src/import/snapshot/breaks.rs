@@ -4,9 +4,9 @@
 //! Remex cannot repeat in this way, so the copy must be at the last break. etcd's database has one row for each change
 //! of a key, and a `Place` describes the row of a put: its revisions, its version and its size. These revisions are breaks:
 //!
-//! - One that etcd has no rows for, after a compaction or a restore.
+//! - A revision for which etcd has no rows, after a compaction or a restore.
 //! - One with a row that does not follow from the previous row of its key, because a compaction has removed some.
-//! - One that is too large for Remex.
+//! - A revision that is too large for Remex.
 
 use remex_model::{Key, Limits};
 

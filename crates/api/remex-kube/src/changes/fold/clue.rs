@@ -157,7 +157,7 @@ fn of_update(
 ) -> Option<Clue> {
     let object = sides.new;
     let own_step = || Some(Clue::Reaction(vec![id.clone()]));
-    // Kubernetes records no manager for a removal, so the one that was found is only the owner of a neighboring field.
+    // Kubernetes records no manager for a removal, so the manager that was found only owns a neighboring field.
     let is_removal = fields.iter().all(|field| field.new.is_none());
     let author = if is_removal { Author::Unrecorded } else { Author::of(manager) };
     let creator = manager::find(None, object, [].into_iter());

@@ -3,7 +3,7 @@
 //! - `clue` decides from one change whether a controller can have made it, and to which objects it reacts.
 //! - `past` looks up the earlier changes of these objects, and `parent` chooses the direct cause among them.
 //! - `surplus` recognizes the deletions of controllers, for which Kubernetes records no manager.
-//! - [`Causes`] follows the direct causes back to the oldest one that the log shows.
+//! - [`Causes`] follows the direct causes back to the oldest cause that the log shows.
 //!
 //! Invariants:
 //! - The cause of a change depends only on the history and the request, and not on the pages.

@@ -6,7 +6,7 @@
 //! An object does not name its dependents. So the candidates come from a *survey* of the objects that have changed since the
 //! earlier moment. It has a *sketch* of each: its owners, its references, its release and a few labels.
 //!
-//! A *record* of Helm is the Secret or ConfigMap in which Helm stores one version of a release. A *derived* object is one that a
+//! A *record* of Helm is the Secret or ConfigMap in which Helm stores one version of a release. A *derived* object is an object that a
 //! built-in controller makes from its owner.
 
 use std::collections::{BTreeMap, BTreeSet};

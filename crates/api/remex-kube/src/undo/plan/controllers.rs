@@ -1,6 +1,6 @@
 //! Drops the changes that the controllers make better than an undo can.
 //!
-//! A *derived* object is one that a built-in controller makes from its owner, such as a ReplicaSet. A *container* is a namespace or a
+//! A *derived* object is made from its owner by a built-in controller, such as a ReplicaSet. A *container* is a namespace or a
 //! CustomResourceDefinition. An object *comes or goes* if the plan restores or deletes it.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -75,7 +75,7 @@ impl Planner<'_> {
         Ok(())
     }
 
-    /// Leaves out the Pods that would not run, and that would keep their controller from starting one that does.
+    /// Leaves out the Pods that would not run, and that would keep their controller from starting a working Pod.
     pub(super) async fn leave_out_pods_without_future(&mut self) -> Result<(), Error> {
         let mut pods = Vec::from_iter(self.changes.values().cloned());
         pods.retain(|change| change.role() == Role::Pod && change.action() == Action::Restore);
@@ -148,7 +148,7 @@ impl Planner<'_> {
             if !may_own_claims || change.id.namespace.is_none() {
                 continue;
             }
-            // An object that stays can lose claims only by scaling. One that the plan deletes takes the claims that it owns with it.
+            // An object that stays can lose claims only by scaling. A deleted object takes its claims with it.
             if let Some(earlier) = change.earlier.clone() {
                 if change.role() == Role::StatefulSet
                     && compute(move || erases_by_scaling(&current, &earlier)).await?

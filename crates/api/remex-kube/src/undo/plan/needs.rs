@@ -6,7 +6,7 @@
 //! - its owners;
 //! - the objects that it uses, such as the Secrets of its Pods.
 //!
-//! A *derived* object is one that a built-in controller makes from its owner. An object is *named* if the user has written its name.
+//! A *derived* object is made from its owner by a built-in controller. An object is *named* if the user has written its name.
 
 use std::sync::Arc;
 

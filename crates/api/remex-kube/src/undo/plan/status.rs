@@ -106,7 +106,7 @@ fn records_work(version: &Version) -> bool {
     }
 }
 
-/// Returns a Pod with the status of one that has just been created. Without its Node, the scheduler finds another one.
+/// Returns a Pod with the status that it had at its creation. Without its Node, the scheduler finds another one.
 fn as_new_pod(pod: Arc<Version>, has_lost_node: bool) -> Arc<Version> {
     // A Pod that was still waiting for a Node, its `binding`, has nothing outdated in its status.
     if pod.binding.is_none() && pod.json()["status"]["phase"] != "Running" {

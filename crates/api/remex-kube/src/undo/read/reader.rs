@@ -318,7 +318,7 @@ impl<'a> Reader<'a> {
         Selection { registry: self.registry.clone(), parts: vec![part], ..Selection::default() }
     }
 
-    /// Remembers a version, or the one that [`Reader::skips_deletions`] puts in its place.
+    /// Remembers a version, or the earlier version that [`Reader::skips_deletions`] puts in its place.
     async fn keep(&mut self, mut version: Version) -> Result<Arc<Version>, Error> {
         if let Some(Some(known)) = self.objects.get(&version.id) {
             return Ok(Arc::clone(known));

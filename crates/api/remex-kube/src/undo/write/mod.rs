@@ -5,7 +5,7 @@
 //! of a namespace, `latecomers` and `wake` repair what this deletion has done meanwhile.
 //!
 //! A change is *open* if it must still be written. A *wave* is a group of changes after which the writer pauses for the controllers.
-//! A *container* is a namespace or a CustomResourceDefinition, and a *derived* object is one that a controller makes from its owner.
+//! A *container* is a namespace or a CustomResourceDefinition, and a *derived* object is made from its owner by a controller.
 
 mod latecomers;
 pub(super) mod order;

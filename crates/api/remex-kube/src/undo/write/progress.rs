@@ -1,6 +1,6 @@
 //! [`Progress`]: what remains to do for a change, now that the controllers have worked on since the plan was made.
 //!
-//! A *derived* object is one that a built-in controller makes from its owner. One version *replaces* another if Kubernetes, and not a
+//! A *derived* object is made from its owner by a built-in controller. One version *replaces* another if Kubernetes, and not a
 //! person, would create it in place of the other.
 
 use crate::undo::facts::Version;
@@ -22,7 +22,7 @@ impl Progress {
     /// Compares a change with the newest version of its object.
     pub(super) fn of(change: &Change, newest: Option<&Version>) -> Self {
         let action = change.action();
-        // The version that the change writes, or the one that it deletes.
+        // The version that the change writes or deletes.
         let version = change.version();
         let Some(newest) = newest else {
             return match action {

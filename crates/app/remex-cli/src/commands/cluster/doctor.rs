@@ -57,7 +57,8 @@ impl Doctor {
 
 /// Asks the first endpoint that runs, belongs to a cluster, and can make a diagnosis.
 async fn diagnose(globals: &Globals) -> Result<Diagnosis, Failure> {
-    let (requester, endpoints) = (Requester::open(globals)?, globals.endpoints()?);
+    let requester = Requester::open(globals)?;
+    let endpoints = globals.endpoints()?;
     let timeout = requester.time_left(CONTACT_TIMEOUT).min(CONTACT_TIMEOUT);
     let contact = async |it: &Endpoint| Client::for_node(it.clone(), timeout).node().await;
     let nodes = join_all(endpoints.iter().map(contact)).await;

@@ -85,7 +85,8 @@ impl Export {
         globals: &Globals,
         mut write: impl FnMut(&[u8]) -> Result<(), Failure>,
     ) -> Result<ExportStream, Failure> {
-        let (requester, mut options) = (Requester::open(globals)?, ExportOptions::default());
+        let requester = Requester::open(globals)?;
+        let mut options = ExportOptions::default();
         (options.at, options.consistency) = (self.at, globals.consistency);
         requester.print_verbose(&options.call(prefix));
         let mut export = requester.client.export(prefix, &options).await?;

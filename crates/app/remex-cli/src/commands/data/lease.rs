@@ -123,7 +123,8 @@ impl Lease {
                 Ok(())
             }
             Command::Revoke { id, dry_run } if dry_run.is_on => {
-                let (requester, call) = (Requester::open(globals)?, LeaseObject::revoke_call(&id));
+                let requester = Requester::open(globals)?;
+                let call = LeaseObject::revoke_call(&id);
                 dry_run::ask(&requester, call, Failure::from).await?.print(globals, &["deleted"])
             }
             Command::Revoke { id, dry_run: _ } => {

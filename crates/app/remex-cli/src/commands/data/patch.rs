@@ -64,7 +64,8 @@ impl Patch {
             patch = patch.if_revision(revision);
         }
         if self.dry_run.is_on {
-            let (requester, key) = (Requester::open(globals)?, &self.key);
+            let requester = Requester::open(globals)?;
+            let key = &self.key;
             dry_run::ask(&requester, patch.call(key)?, |error| explain(error, key, globals))
                 .await?;
             return self.show_difference(text, format, &requester).await;
@@ -83,7 +84,8 @@ impl Patch {
         format: Format,
         requester: &Requester<'_>,
     ) -> Result<(), Failure> {
-        let (globals, key) = (requester.globals, &self.key);
+        let globals = requester.globals;
+        let key = &self.key;
         let old = requester.send(&Get::default().call(key)?).await?.body;
         let patch = match text.trim_start().starts_with('[') {
             true => json::Patch::Operations(text.into()),

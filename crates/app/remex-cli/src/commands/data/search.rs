@@ -59,7 +59,8 @@ impl Search {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format =
             output::choose(globals.output, &[Format::Value, Format::Ndjson, Format::Json])?;
-        let (requester, prefix) = (Requester::open(globals)?, self.prefix.as_deref().unwrap_or(""));
+        let requester = Requester::open(globals)?;
+        let prefix = self.prefix.as_deref().unwrap_or("");
         let mut browse = Browse::search(&self.text);
         (browse.in_values, browse.show_secrets) = (self.values, self.show_secrets);
         let mut pages = Browsing::new(prefix, browse, self.at, true, self.limit);

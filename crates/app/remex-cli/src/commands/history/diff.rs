@@ -80,7 +80,8 @@ impl Diff {
         }
         diff.show_secrets = show_secrets;
         (diff.from, diff.to, diff.limit) = (from, to, Some(PAGE_KEYS));
-        let (requester, mut printer) = (Requester::open(globals)?, Printer::new(globals.color));
+        let requester = Requester::open(globals)?;
+        let mut printer = Printer::new(globals.color);
         let mut is_empty = true;
         loop {
             let response = requester.send(&diff.call()).await.map_err(|error| match other {

@@ -85,7 +85,8 @@ impl History {
         (history.keys_only, history.diff) = (is_text, true);
         history.show_secrets = self.show_secrets;
         let is_whole = self.from.is_none() && self.to.is_none();
-        let (requester, mut count) = (Requester::open(globals)?, 0);
+        let requester = Requester::open(globals)?;
+        let mut count = 0;
         let last = loop {
             history.limit = Some((limit - count).min(PAGE_CHANGES));
             let response = requester.send(&history.call()).await.map_err(|error| {

@@ -105,7 +105,8 @@ async fn ask_members(requester: &Requester<'_>) -> Result<Listing, Failure> {
         });
     }
     let response = requester.send(&Call::read("/v1/cluster")).await?;
-    let (own, members) = (requester.client.node().await?.id, response.json::<Cluster>()?.members);
+    let own = requester.client.node().await?.id;
+    let members = response.json::<Cluster>()?.members;
     let ask = async |member: &Member| {
         // The URL of this command can differ from the URL that the member announces.
         if member.id == own {

@@ -67,7 +67,8 @@ impl Remote<'_> {
         let (mut lines, mut import) = (String::new(), Import::default());
         entries.into_iter().for_each(|entry| entry.encode(&mut lines));
         (import.dry_run, import.diff) = (phase == Phase::Compare, self.printer.is_some());
-        let (call, requester) = (import.call(lines), &self.requester);
+        let call = import.call(lines);
+        let requester = &self.requester;
         requester.print_verbose(&call);
         let timeout = requester.time_left(ATTEMPTS_MIN * request_timeout());
         Ok(requester.client.send_within(&call, timeout).await?.json()?)

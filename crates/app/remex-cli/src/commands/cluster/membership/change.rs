@@ -100,7 +100,8 @@ impl Change {
             Action::Demote => ChangeMember::demote(self.name),
         };
         let change = if self.force { change.force() } else { change };
-        let (requester, call) = (Requester::open(globals)?, change.call());
+        let requester = Requester::open(globals)?;
+        let call = change.call();
         if self.dry_run.is_on {
             return dry_run::ask(&requester, call, Failure::from).await?.print(globals, &[]);
         }

@@ -202,7 +202,7 @@ impl Run<'_> {
 
     /// Each request has a new client, so that the time in which the user confirms does not count for `--timeout`.
     ///
-    /// The outer error means that no client could be opened, and the inner one that the request has failed.
+    /// The outer error means that no client could be opened, and the inner error that the request has failed.
     async fn send(
         &self,
         call: fn(&Value) -> Call,

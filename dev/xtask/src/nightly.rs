@@ -10,7 +10,7 @@ use crate::commands::{self, cargo, print, print_heading, root, run};
 use crate::long_tests::{FUZZER_OPERATIONS, acceptance, crash, test, test_in, upgrade};
 
 /// The commits of the releases before the last one. `.ci/run` upgrades from the last one.
-const EARLIER_RELEASES: [&str; 3] = ["e368541c", "8e65259d", "172ec683"];
+const EARLIER_RELEASES: [&str; 4] = ["e368541c", "8e65259d", "172ec683", "a592fc25"];
 
 /// How often the steps repeat their work.
 struct Amounts {

@@ -59,4 +59,4 @@ pub use remex_command::{
 pub use remex_input::moment::Moment;
 
 /// The version of Remex. The crates have lower numbers, because programs depend on them with `version = "0.1"`.
-pub const VERSION: &str = "0.5.0";
+pub const VERSION: &str = "0.6.0";

@@ -132,7 +132,7 @@ groups:
           summary: The disk of the node {{ $labels.instance }} of {{ $labels.job }} is full.
           description: Enlarge the disk or delete keys. `remex doctor` shows how much space must become free.
 
-      # A disk is full below 640 MiB. Disks of less than 2.5 GiB have a smaller reserve, and need a lower threshold.
+      # A disk is full below its reserve of at most 640 MiB. Disks of less than 2.5 GiB need a lower threshold.
       - alert: RemexDiskNearlyFull
         expr: |-
           (remex_disk_free_bytes < 2 ^ 30 or predict_linear(remex_disk_free_bytes[1h], 4 * 3600) < 0)
@@ -159,7 +159,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The node {{ $labels.instance }} of {{ $labels.job }} has repaired damaged data ({{ $labels.cause }}).
-          description: Check the disk, and run `remex doctor`. Then delete the folder `set-aside` in the data directory.
+          description: Check the disk, and run `remex doctor`. Then delete the folder `set-aside` in the data directory, unless it has a file `losses`.
 
       - alert: RemexStateMismatch
         expr: increase(remex_state_mismatches_total[1h]) > 0

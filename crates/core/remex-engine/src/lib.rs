@@ -27,10 +27,12 @@ mod gaps;
 mod lazy_value;
 mod lsm;
 mod memory;
+mod pacing;
 
 pub use engine::{Direction, DropFilter, Engine, Row, RowSink, Rows, Scrub};
 pub use error::EngineError;
 pub use gaps::{Gaps, SEEK_COST, range_through, row_cost};
 pub use lazy_value::{HeadLength, LazyRow, LazyRows, LazyValue, UnreadValue, ValueHead};
-pub use lsm::{Cleanup, LsmEngine, LsmOptions, Pace};
+pub use lsm::{Cleanup, Hole, LsmEngine, LsmOptions, Pace, Unreadable};
 pub use memory::MemoryEngine;
+pub use pacing::{PacedFile, Pacer};

@@ -33,12 +33,12 @@
 //!
 //! Damage in the last group looks like an incomplete write, so recovery removes the group even if
 //! it was synced. [`Log::mark_synced`] prevents this when the node is idle or stops. Otherwise, a
-//! majority of the nodes still has the data.
+//! majority of the nodes still has the data, and a single node sets [`Options::synced_index`].
 //!
 //! # Missing
 //!
-//! The log cannot repair damaged data. The node then fetches everything from other nodes. One
-//! thread must append, sync and read.
+//! The log does not repair its files. The node fetches everything from other nodes, or builds a new
+//! log from a [`SalvagedLog`]. One thread must append, sync and read.
 
 mod append;
 mod contents;
@@ -52,6 +52,7 @@ mod options;
 mod position;
 mod read;
 mod recover;
+mod salvage;
 mod segment;
 mod spare;
 mod split_mix;
@@ -60,9 +61,11 @@ mod trim;
 pub use disk::{Disk, DiskFile};
 pub use error::{Corruption, IoFailure, LogError, OpenError};
 pub use file_disk::FileDisk;
+pub use format::correct_flipped_bit;
 pub use log::Log;
 pub use options::{Options, Owner};
 pub use position::{HardState, LogEntry, Position};
 pub use recover::{ReadOnlyLog, RecoverySummary, TruncatedTail};
+pub use salvage::SalvagedLog;
 pub use spare::{Spare, SpareJob};
 pub use trim::{ReleasedFile, TrimJob, Trimmed};

@@ -35,6 +35,8 @@ pub struct Options {
     /// Seed for the salts that distinguish new groups from old data in the same file. It must be
     /// random for each [`crate::Log::open`].
     pub seed: u64,
+    /// An entry that is known to have been synced, or 0. An invalid last write before it is damage, and is not removed.
+    pub synced_index: u64,
 }
 
 impl Options {
@@ -44,7 +46,14 @@ impl Options {
 
     /// Returns the default settings: segments of 64 MiB and one spare segment.
     pub fn new(owner: Owner, seed: u64) -> Self {
-        Self { segment_bytes: 64 * 1024 * 1024, grown_bytes: 0, spares: 1, owner, seed }
+        Self {
+            segment_bytes: 64 * 1024 * 1024,
+            grown_bytes: 0,
+            spares: 1,
+            owner,
+            seed,
+            synced_index: 0,
+        }
     }
 
     /// Returns the rounded segment size.

@@ -10,6 +10,7 @@
 //!
 //! | module | content |
 //! |---|---|
+//! | `salvage` | makes a usable state from damaged data, and lists the [`Losses`] |
 //! | `apply` | executes log entries, and measures the [`work`] of an operation |
 //! | `read`, `flush`, [`snapshot`] | read keys, ranges and changes; write the state to the engine or to a file |
 //! | `state` | [`State`], which holds the tables and the layers |
@@ -56,6 +57,7 @@ mod flush;
 mod layers;
 mod options;
 mod read;
+mod salvage;
 pub mod snapshot;
 mod state;
 mod tables;
@@ -67,12 +69,13 @@ pub use apply::{
 };
 pub use error::{Fatal, ReadError};
 pub use flush::{FlushedBuffer, FrozenBuffer};
-pub use layers::rows::FIRST_EXPIRING_ROW;
+pub use layers::rows::{FIRST_EXPIRING_ROW, HISTORY_ROWS};
 pub use options::{Options, Retention, SpaceOptions};
 pub use read::{
     Change, ChangePage, ChangedKeys, RangeScan, extend_count_index, history, list, list_short,
     revision_at,
 };
+pub use salvage::{Losses, Salvage};
 pub use state::State;
 pub use tables::backups::BackupsView;
 pub use tables::count_index::CountIndexLoad;

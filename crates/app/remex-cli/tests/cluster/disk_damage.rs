@@ -1,7 +1,8 @@
 //! Damaged files of a node.
 //!
 //! - An incomplete last write was never acknowledged, so the node truncates it.
-//! - A node with any other damage fetches the data from the other members. A single node exits and names the damaged file.
+//! - A node with any other damage fetches the data from the other members. A single node that cannot rebuild its data
+//!   exits and names the damaged file.
 
 use std::fs;
 use std::os::unix::fs::FileExt;
@@ -105,7 +106,7 @@ fn damage_inside_log_stops_single_node_with_file_and_offset() {
     let mut segment = Segment::newest(cluster.nodes()[0].data_directory());
     assert!(segment.groups.len() > 10, "{} groups", segment.groups.len());
     let damaged = segment.groups[segment.groups.len() / 2];
-    segment.bytes[damaged + GROUP_HEADER] ^= 1;
+    segment.bytes[damaged + GROUP_HEADER] ^= 0xff;
     segment.write();
 
     let log = log_of_failed_start(cluster.node(0));
@@ -119,7 +120,7 @@ fn damage_inside_log_stops_single_node_with_file_and_offset() {
     assert_eq!(fs::read(&segment.path).unwrap(), segment.bytes);
 }
 
-/// Changes one bit in the middle of every engine table of a node.
+/// Changes one byte in the middle of every engine table of a node.
 fn damage_engine(data_directory: &Path) {
     let mut flipped = 0;
     for entry in fs::read_dir(data_directory.join("engine").join("tables")).unwrap() {
@@ -134,7 +135,7 @@ fn damage_engine(data_directory: &Path) {
         let middle = length / 2;
         let mut byte = [0];
         file.read_exact_at(&mut byte, middle).unwrap();
-        file.write_all_at(&[byte[0] ^ 0x10], middle).unwrap();
+        file.write_all_at(&[byte[0] ^ 0xff], middle).unwrap();
         flipped += 1;
     }
     assert!(flipped > 0, "no table to damage in {}", data_directory.display());

@@ -8,7 +8,9 @@
 //! - `unsynced`: the power fails during or after a command, and unsynced data is lost
 //! - `sync_order`: commands sync and rename their files in the expected order
 //! - `full`: the disk of a node becomes full
+//! - `resources`: another program takes the bytes or inodes of a disk, or the process reaches a limit
 //! - `doctor`: `remex doctor` finds a nearly full disk
+//! - `only_node`: the files of the only node are damaged, or its first start is interrupted
 //! - `overwrites`: overwrites keys many times and measures the disk usage
 //!
 //! After each fault, the node restarts normally. All acknowledged writes must exist with their revisions and versions, and
@@ -21,9 +23,11 @@ pub(crate) mod disks;
 mod doctor;
 mod faults;
 mod full;
+mod only_node;
 mod overwrites;
 mod points;
 mod power;
+mod resources;
 mod run;
 mod settings;
 mod snapshots;

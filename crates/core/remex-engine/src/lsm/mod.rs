@@ -20,12 +20,14 @@
 //!
 //! - `library` checks the list of tables and the end of each file, and finds the damaged file after an error.
 //! - `scrub` reads all data to find damage when the caller requests it.
+//! - `salvage` copies what is readable of a damaged store.
 //! - `failed_writes` removes the files of failed writes.
 
 mod block_rows;
 mod block_starts;
 mod cleanup;
 mod cursor;
+mod damaged_file;
 mod descent;
 mod failed_writes;
 mod hooks;
@@ -34,10 +36,12 @@ mod library;
 mod merging;
 mod open_files;
 mod private;
+mod range_size;
 mod read_ahead;
 mod reclaim;
 mod run;
 mod run_filter;
+mod salvage;
 mod scan;
 mod scrub;
 #[cfg(test)]
@@ -68,14 +72,15 @@ use self::key_index::Indexing;
 use self::library::{Compaction, Manifest, Tree, check_table, convert_error, locate_damage};
 pub use self::merging::Pace;
 use self::read_ahead::ReadAhead;
+pub use self::salvage::{Hole, Unreadable};
 use self::scan::{with_lazy_values, with_values};
 use self::scrub::ScrubParts;
 use self::tombstones::find_stored_gaps;
 use self::values::{Folder, Sweeper, Thoroughness};
 use self::view::Views;
 use crate::{
-    Direction, DropFilter, Engine, EngineError, HeadLength, LazyRows, LazyValue, RowSink, Rows,
-    Scrub,
+    Direction, DropFilter, Engine, EngineError, HeadLength, LazyRows, LazyValue, Pacer, RowSink,
+    Rows, Scrub,
 };
 
 /// Maximum number of sorted runs that are not merged yet. The storage library stores their number
@@ -106,7 +111,7 @@ pub struct LsmOptions {
 impl Default for LsmOptions {
     fn default() -> Self {
         Self {
-            cache_bytes: 64 << 20,
+            cache_bytes: remex_input::memory::scale(64 << 20) as u64,
             pending_tables_max: 12,
             table_bytes: 32 << 20,
             large_bytes_min: 2048,
@@ -144,12 +149,24 @@ impl LsmEngine {
     /// # Errors
     /// Fails if the directory cannot be read or written, or the store is damaged.
     pub fn open(directory: &Path, options: LsmOptions) -> Result<Self, EngineError> {
+        Self::open_paced(directory, options, Arc::default())
+    }
+
+    /// Like [`Self::open`], for a store that shares its disk with other work.
+    ///
+    /// # Errors
+    /// See [`Self::open`].
+    pub fn open_paced(
+        directory: &Path,
+        options: LsmOptions,
+        pacer: Arc<Pacer>,
+    ) -> Result<Self, EngineError> {
         let manifest = Manifest::read(directory)?;
         if let Some(manifest) = &manifest {
             manifest.check_tables()?;
             remove_temporary_files(directory)?;
         }
-        let hooks = Arc::new(Hooks { directory: directory.to_owned(), ..Hooks::default() });
+        let hooks = Arc::new(Hooks { directory: directory.to_owned(), pacer, ..Hooks::default() });
         let tree = Tree::open(
             directory,
             options.cache_bytes,
@@ -166,6 +183,7 @@ impl LsmEngine {
             bound: OnceLock::new(),
             seed,
             caches: tree.caches(),
+            pacer: Arc::clone(&hooks.pacer),
             last_tables: OnceLock::new(),
             reads_with_full_cache: AtomicU64::new(0),
         });
@@ -189,6 +207,11 @@ impl LsmEngine {
             ingesting,
             commit_observer: OnceLock::new(),
         })
+    }
+
+    /// Returns the pacer for other background work on the same disk.
+    pub fn pacer(&self) -> &Arc<Pacer> {
+        &self.hooks.pacer
     }
 
     /// Reports for each later sorted run how long it took to make it durable after its last row. Only the first call counts.
@@ -302,11 +325,11 @@ impl fmt::Debug for LsmEngine {
 
 impl Engine for LsmEngine {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
-        self.views.current().get(key)
+        self.hooks.pacer.time_read(|| self.views.current().get(key))
     }
 
     fn get_lazy(&self, key: &[u8]) -> Result<Option<LazyValue>, EngineError> {
-        self.views.current().get_lazy(key)
+        self.hooks.pacer.time_read(|| self.views.current().get_lazy(key))
     }
 
     fn keep_heads(&self, length: HeadLength) {
@@ -331,6 +354,10 @@ impl Engine for LsmEngine {
         &self,
         fill: &mut dyn FnMut(&mut dyn RowSink) -> Result<(), EngineError>,
     ) -> Result<(), EngineError> {
+        // Merges must catch up before this function has to wait for them.
+        if self.tree.new_runs() > open_files::pending_runs_max() * 3 / 4 {
+            self.hooks.pacer.hurry();
+        }
         if self.tree.new_runs() >= open_files::pending_runs_max() {
             let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
             self.make_room_for_run()?;
@@ -347,8 +374,8 @@ impl Engine for LsmEngine {
         self.indexing.bound.get_or_init(|| bound.into());
     }
 
-    fn read_ahead(&self, keys: &mut dyn Iterator<Item = Vec<u8>>) {
-        self.read_ahead.start(&self.views.current(), keys);
+    fn read_ahead(&self, keys: &mut dyn Iterator<Item = Vec<u8>>, with_large_values: bool) {
+        self.read_ahead.start(&self.views.current(), keys, with_large_values);
     }
 
     fn set_drop_filter(&self, filter: Box<DropFilter>) {
@@ -384,7 +411,11 @@ impl Engine for LsmEngine {
     }
 
     fn scrub(&self) -> Scrub {
-        Box::new(ScrubParts::new(self.tree.clone(), &self.views.current().values))
+        Box::new(ScrubParts::new(
+            self.tree.clone(),
+            &self.views.current().values,
+            Arc::clone(&self.hooks.pacer),
+        ))
     }
 
     fn disk_bytes(&self) -> u64 {

@@ -26,7 +26,7 @@ pub(crate) fn files(directory: &Path) -> Vec<PathBuf> {
 }
 
 /// Creates a store with tables in several levels, and with value files. Returns its expected content.
-fn store(directory: &Path) -> Map {
+pub(crate) fn store(directory: &Path) -> Map {
     let mut rng = Rng::with_seed(5);
     let mut map = Map::new();
     let engine = open(directory).unwrap();

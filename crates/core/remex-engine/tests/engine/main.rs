@@ -8,6 +8,7 @@ mod full;
 mod merging;
 mod open_files;
 mod packs;
+mod salvage;
 mod values;
 
 use std::collections::BTreeMap;

@@ -9,7 +9,7 @@ use crate::LogEntry;
 /// Size of the header before each group of log records, in bytes.
 pub(crate) const GROUP_HEADER_BYTES: usize = 32;
 
-const MAGIC: &[u8; 4] = b"RXLG";
+pub(super) const MAGIC: &[u8; 4] = b"RXLG";
 
 /// Size of the header fields that the header checksum covers.
 const FIELD_BYTES: usize = 20;

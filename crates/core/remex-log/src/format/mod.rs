@@ -9,10 +9,12 @@
 //! This module does no I/O, and its decoders never panic.
 #![deny(clippy::indexing_slicing)]
 
+mod correction;
 mod group;
 mod header;
 mod record;
 
+pub use correction::correct_flipped_bit;
 pub(crate) use group::{Frame, GROUP_HEADER_BYTES, GroupBuffer, GroupHeader};
 pub(crate) use header::{Header, HeaderError, Previous};
 pub(crate) use record::{ENTRY_BYTES_MIN, LEAD_BYTES_MAX, Record, records};

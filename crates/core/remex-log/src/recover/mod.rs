@@ -95,7 +95,7 @@ impl<D: Disk> ReadOnlyLog<D> {
         let (Some(chain), _) = chain::find(&*opening.disk, &opening.options)? else {
             return Ok(None);
         };
-        let (contents, ending) = replay::replay(&chain)?;
+        let (contents, ending) = replay::replay(&chain, opening.options.synced_index)?;
         let Chain { older, last, superseded: _ } = chain;
         let segments = older.into_iter().chain([last]).map(|found| found.segment).collect();
         let log = opening.log(contents, segments, (Vec::new(), 0), ending.end);
@@ -164,7 +164,7 @@ impl<D: Disk> Opener<D> {
         chain: Chain<D::File>,
         spares: Vec<u64>,
     ) -> Result<(Log<D>, RecoverySummary), OpenError> {
-        let (mut contents, ending) = replay::replay(&chain)?;
+        let (mut contents, ending) = replay::replay(&chain, self.options.synced_index)?;
         // All following operations change the disk. The directory is synced first, because the
         // previous process may have exited after this sync had failed.
         self.disk.sync_dir().map_err(directory_failed("sync"))?;

@@ -43,7 +43,10 @@ impl Boundary {
 }
 
 /// Reads all records of a log from its segments.
-pub(super) fn replay<F: DiskFile>(chain: &Chain<F>) -> Result<(Contents, Ending), OpenError> {
+pub(super) fn replay<F: DiskFile>(
+    chain: &Chain<F>,
+    synced_index: u64,
+) -> Result<(Contents, Ending), OpenError> {
     let oldest = &chain.older.front().unwrap_or(&chain.last).header;
     let mut contents = Contents::new(oldest.base, oldest.hard_state);
     let successors = chain.older.iter().skip(1).chain([&chain.last]);
@@ -58,6 +61,12 @@ pub(super) fn replay<F: DiskFile>(chain: &Chain<F>) -> Result<(Contents, Ending)
         }
     }
     let ending = replay_last(&chain.last, &mut contents)?;
+    if contents.last().index < synced_index
+        && let Some(TruncatedTail { file, offset, reason }) = ending.truncated_tail
+    {
+        let reason = format!("{reason}; entry {synced_index} was synced");
+        return Err(Corruption { file, offset, reason }.into());
+    }
     Ok((contents, ending))
 }
 

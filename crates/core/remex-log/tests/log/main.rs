@@ -11,6 +11,7 @@ mod faulty_disk;
 mod fixture;
 mod full;
 mod model;
+mod salvage;
 mod sequence;
 mod start;
 mod trimming;

@@ -45,7 +45,7 @@ pub(crate) enum Stage {
 }
 
 impl Lease {
-    fn encode(&self, encoder: &mut Encoder<'_>) {
+    pub(crate) fn encode(&self, encoder: &mut Encoder<'_>) {
         encoder.u64(self.ttl_ms);
         encoder.u64(self.end_ms);
         encoder.u8(match self.stage {
@@ -92,7 +92,7 @@ impl Clock {
         self.now_ms + passed_ms.min(STEP_MS_MAX)
     }
 
-    fn encode(&self, out: &mut Vec<u8>) {
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         let mut encoder = rows::value_encoder(out);
         encoder.u64(self.now_ms);
         encoder.u64(self.last.0.get());

@@ -54,7 +54,7 @@ pub(super) fn fill(buffer: &Buffer, sink: &mut dyn RowSink) -> Result<(), Engine
 }
 
 /// Encodes the key of a row in `leased`.
-fn leased_key(lease: u64, key: &[u8]) -> Vec<u8> {
+pub(crate) fn leased_key(lease: u64, key: &[u8]) -> Vec<u8> {
     [&rows::numbered_key(rows::LEASED, lease), key].concat()
 }
 

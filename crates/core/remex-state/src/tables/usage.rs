@@ -145,15 +145,22 @@ impl Usage {
         Some(row)
     }
 
+    /// Forgets all counted keys, so that the caller can count them again.
+    pub(crate) fn reset_amounts(&mut self) {
+        self.users.clear();
+        self.prefixes.values_mut().for_each(|count| count.amount = Amount::default());
+    }
+
     /// Counts the change of a key.
     pub(crate) fn replace(
         &mut self,
         key: &Bytes,
-        old: Option<&StoredRecord>,
+        old_owner: Option<u64>,
+        freed: Amount,
         new: Option<&StoredRecord>,
     ) {
-        if let Some(amount) = old.and_then(|old| self.users.get_mut(&old.owner)) {
-            *amount = amount.without(Amount::of(key, old));
+        if let Some(amount) = old_owner.and_then(|owner| self.users.get_mut(&owner)) {
+            *amount = amount.without(freed);
         }
         if let Some(record) = new.filter(|new| new.owner != 0) {
             let amount = self.users.entry(record.owner).or_default();
@@ -162,8 +169,7 @@ impl Usage {
         }
         for (prefix, count) in &mut self.prefixes {
             if key.starts_with(prefix) && count.uncounted.as_ref().is_none_or(|first| key < first) {
-                count.amount =
-                    count.amount.without(Amount::of(key, old)).plus(Amount::of(key, new));
+                count.amount = count.amount.without(freed).plus(Amount::of(key, new));
             }
         }
     }

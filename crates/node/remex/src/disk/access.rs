@@ -4,11 +4,11 @@
 use std::io;
 use std::path::Path;
 
-use remex_input::hint::NodeOption::DataDir;
 use remex_input::lookup::{self, Inaccessible, Need};
 
 use crate::disk::data_directory::{DEFAULTS, RESTORED, prior_use, read_identity};
 use crate::disk::file_ops::not_a_file;
+use crate::disk::identity_file::describe_remedy;
 use crate::disk::names::RECOVERING;
 use crate::disk::placement::{self, DataDirs, DataPart};
 use crate::{Config, OpenError};
@@ -55,7 +55,7 @@ pub(crate) fn check_unused(path: &Path, data_dirs: &DataDirs) -> Result<(), Open
     } else if lookup::exists(&path.join(RESTORED))? {
         "a restore was interrupted, so repeat it with an empty directory".to_owned()
     } else if has_data(DataPart::Log)? || has_data(DataPart::Engine)? {
-        format!("restore this file from a backup, or use another {DataDir}")
+        describe_remedy(path)
     } else {
         return Ok(());
     };

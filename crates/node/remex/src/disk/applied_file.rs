@@ -12,6 +12,7 @@
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
+use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -43,12 +44,17 @@ impl AppliedFile {
 
     /// Returns the entry in the file. Returns `None` if the file is missing, damaged or of another cluster.
     pub(crate) fn read(directory: &Directory, cluster: ClusterId) -> Option<Mark> {
-        let bytes = read_file(&directory.path().join(NAME)).ok()?;
+        let (owner, entry) = Self::read_unlocked(directory.path())?;
+        (owner == cluster).then_some(entry)
+    }
+
+    pub(super) fn read_unlocked(data_dir: &Path) -> Option<(ClusterId, Mark)> {
+        let bytes = read_file(&data_dir.join(NAME)).ok()?;
         let body = verify_checksum(&bytes).ok()?.strip_prefix(MAGIC)?;
         let mut decoder = Decoder::new(Bytes::copy_from_slice(body));
         let mut next = |field| decoder.u64(field).ok();
         let (owner, term, index) = (next("cluster")?, next("term")?, next("index")?);
-        (owner == cluster.get()).then_some(Mark { term: Term(term), index: Index(index) })
+        Some((ClusterId(owner), Mark { term: Term(term), index: Index(index) }))
     }
 
     /// Stores a committed entry. The node continues after an error, because no write depends on the file.

@@ -18,21 +18,19 @@ use std::fs::{self, File};
 use std::io::{self, Seek, Write};
 use std::path::{Path, PathBuf};
 
-use bytes::Bytes;
 use remex_input::lookup::{self, Need};
-use remex_model::Decoder;
 
 use crate::OpenError;
 use crate::disk::access::{check_access, holds_anything};
 use crate::disk::file_ops::{
-    add_checksum, create_durably, if_exists, open_file, read_file, remove_file, remove_folder,
-    replace, verify_checksum,
+    create_durably, if_exists, open_file, read_file, remove_file, remove_folder, replace,
 };
 use crate::disk::folder_lock::FolderLock;
 use crate::disk::identity::Identity;
+pub(crate) use crate::disk::identity_file::read_identity;
 use crate::disk::names::RECOVERING;
 use crate::disk::placement::{DataDirs, DataPart, ParentDirs, PriorUse};
-use crate::disk::private;
+use crate::disk::{identity_file, private, quarantine};
 
 /// Log filters of users contain this name, so it does not follow the module.
 const LOG_TARGET: &str = "remex::directory";
@@ -45,13 +43,6 @@ pub(crate) const RESTORED: &str = "restored";
 
 /// Name of the empty file that marks a node which was created with the current default limits.
 pub(crate) const DEFAULTS: &str = "defaults";
-
-/// Start of an identity file of version 1.
-const MAGIC: &[u8; 8] = b"remexid\x01";
-
-/// Start of an identity file of version 2. Only this version can contain nodes that have joined under ids
-/// that the cluster had reserved for them. Without such nodes, the file has version 1.
-const MAGIC_WITH_CLAIMS: &[u8; 8] = b"remexid\x02";
 
 /// A data directory that this process has locked.
 #[derive(Debug)]
@@ -71,12 +62,29 @@ impl Directory {
     /// Like [`Directory::open`], but with separate parent directories for log, engine and snapshots. The
     /// operator must have moved existing data there.
     pub(crate) fn open_with(path: &Path, configured: &ParentDirs) -> Result<Self, OpenError> {
+        Self::open_as(path, configured, prior_use)
+    }
+
+    /// Like [`Directory::open`], for a node with data whose identity may be unreadable.
+    pub(crate) fn open_damaged(path: &Path) -> Result<Self, OpenError> {
+        Self::open_as(path, &ParentDirs::default(), |_| Ok(PriorUse::HasLog))
+    }
+
+    fn open_as(
+        path: &Path,
+        configured: &ParentDirs,
+        prior_use: fn(&Path) -> Result<PriorUse, OpenError>,
+    ) -> Result<Self, OpenError> {
         let at = |source| OpenError::DataDir { path: path.to_owned(), source };
         check_access(path, Need::Write)?;
         create_durably(path).map_err(at)?;
         let lock = lock(path).map_err(|error| not_locked(path, error))?;
         let prior_use = prior_use(path)?;
         let data_dirs = DataDirs::open(path, configured, prior_use)?;
+        identity_file::mend(path);
+        for part in [DataPart::Engine, DataPart::Log] {
+            quarantine::finish_replacement(&data_dirs, part).map_err(at)?;
+        }
         let directory = Self { path: path.to_owned(), data_dirs, lock };
         directory.close_to_others(prior_use).map_err(at)?;
         Ok(directory)
@@ -182,6 +190,11 @@ impl Directory {
             let (folder, quarantine_dir) =
                 (self.data_dirs.folder(part), self.data_dirs.quarantine_dir(part));
             let at = |source| OpenError::DataDir { path: quarantine_dir.clone(), source };
+            // After a salvage, the quarantine has the only copy of the lost data.
+            if lookup::exists(&quarantine_dir.with_file_name(quarantine::LOSSES))? {
+                quarantine::keep_part(&self.data_dirs, part).map_err(at)?;
+                continue;
+            }
             remove_folder(&quarantine_dir).map_err(at)?;
             if !lookup::exists(&folder)? {
                 continue;
@@ -196,24 +209,10 @@ impl Directory {
                 target: LOG_TARGET,
                 folder = %quarantine_dir.display(),
                 "moved the old data of this node to a quarantine folder; delete this folder once \
-                 the node works again"
+                 you have checked that the cluster has all your keys"
             );
         }
         Ok(())
-    }
-
-    /// Moves log and engine to quarantine. If the quarantine already contains data, keeps that data, and
-    /// deletes log and engine.
-    pub(crate) fn quarantine_once(&self) -> Result<(), OpenError> {
-        let parts = [DataPart::Log, DataPart::Engine];
-        let [log, engine] = parts.map(|part| self.data_dirs.quarantine_dir(part));
-        if !holds_anything(&log)? && !holds_anything(&engine)? {
-            return self.quarantine();
-        }
-        parts.into_iter().try_for_each(|part| {
-            let path = self.data_dirs.folder(part);
-            remove_folder(&path).map_err(|source| OpenError::DataDir { path, source })
-        })
     }
 
     pub(crate) fn log(&self) -> PathBuf {
@@ -245,17 +244,13 @@ impl Directory {
 
     /// Replaces the identity file atomically, and syncs it.
     pub(crate) fn write_identity(&self, identity: &Identity) -> Result<(), OpenError> {
-        let mut body = Vec::new();
-        identity.encode(&mut body);
-        let magic = if identity.claims.is_empty() { MAGIC } else { MAGIC_WITH_CLAIMS };
-        add_checksum(&mut body);
-        let content = [magic.as_slice(), &body].concat();
+        let content = identity_file::encode(identity);
         let has = |name| lookup::exists(&self.path.join(name));
         let is_new = !has("identity")? && !has(RECOVERING)?;
         self.check()
-            .and_then(|()| replace(&self.path, "identity", &content))
-            // Earlier releases refuse a directory that has an unknown file and no identity.
+            // The marker comes first. An identity without it looks like that of an earlier release, with lower limits.
             .and_then(|()| if is_new { replace(&self.path, DEFAULTS, &[]) } else { Ok(()) })
+            .and_then(|()| replace(&self.path, "identity", &content))
             .map_err(|source| OpenError::DataDir { path: self.path.join("identity"), source })
     }
 }
@@ -298,31 +293,6 @@ fn holder(path: &Path) -> String {
         "" => "unknown".to_owned(),
         holder => holder.to_owned(),
     }
-}
-
-/// Reads an identity file. Returns `None` if it does not exist.
-pub(crate) fn read_identity(path: &Path) -> Result<Option<Identity>, OpenError> {
-    let at = |source| OpenError::DataDir { path: path.to_owned(), source };
-    let Some(bytes) = if_exists(read_file(path)).map_err(at)? else { return Ok(None) };
-    let damaged = |what: &str| {
-        OpenError::Identity(format!(
-            "the identity file {} is damaged ({what}); restore the data directory from a backup, \
-             or delete it and let the node join again",
-            path.display()
-        ))
-    };
-    let Some((magic, rest)) = bytes.split_first_chunk::<8>() else {
-        return Err(damaged("the file is too short"));
-    };
-    if magic != MAGIC && magic != MAGIC_WITH_CLAIMS {
-        return Err(damaged("the file does not begin with the magic bytes of version 1 or 2"));
-    }
-    let body = verify_checksum(rest).map_err(damaged)?;
-    let mut decoder = Decoder::new(Bytes::copy_from_slice(body));
-    let identity = Identity::decode(&mut decoder)
-        .and_then(|identity| decoder.finish().map(|()| identity))
-        .map_err(|error| damaged(&error.to_string()))?;
-    Ok(Some(identity))
 }
 
 /// Returns what the data directory contains: nothing, a node without a log, or a node with a log.
@@ -368,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn identity_round_trips_and_damage_is_detected() {
+    fn flipped_bit_of_identity_is_corrected_and_other_damage_is_detected() {
         let folder = tempfile::tempdir().unwrap();
         let directory = Directory::open(folder.path()).unwrap();
         assert!(directory.read_identity().unwrap().is_none());
@@ -379,7 +349,10 @@ mod tests {
         let good = fs::read(&path).unwrap();
         for position in 0..good.len() {
             let mut bad = good.clone();
-            bad[position] ^= 1;
+            bad[position] ^= 1 << (position % 8);
+            fs::write(&path, &bad).unwrap();
+            assert_eq!(directory.read_identity().unwrap(), Some(identity()), "byte {position}");
+            bad[position.max(8)] ^= 0xff;
             fs::write(&path, &bad).unwrap();
             let error = directory.read_identity().unwrap_err().to_string();
             assert!(error.contains("damaged"), "byte {position}: {error}");

@@ -29,6 +29,20 @@ impl Identity {
         Ok(Self { id, incarnation, name, has_log: false, phase, claims: Vec::new() })
     }
 
+    /// Returns the identity of a member that has a log, as far as the membership knows it.
+    pub(crate) fn of_member(member: &Member, cluster: ClusterId) -> Self {
+        let Member { id, incarnation, .. } = *member;
+        let phase = Phase::Member { cluster, initial_members: Vec::new() };
+        Self {
+            id,
+            incarnation,
+            name: member.name.clone(),
+            has_log: true,
+            phase,
+            claims: Vec::new(),
+        }
+    }
+
     /// Returns the entry for this node in the membership of a cluster.
     pub(crate) fn member(&self, peer_address: String, client_url: String) -> Member {
         let Self { id, incarnation, .. } = *self;

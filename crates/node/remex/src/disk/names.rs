@@ -6,7 +6,9 @@ use remex_input::lookup::LOST_AND_FOUND;
 
 use crate::disk::data_directory::{DEFAULTS, RESTORED};
 use crate::disk::first_peer::FIRST_PEER;
+use crate::disk::incidents::INCIDENTS;
 use crate::disk::protections::PROTECTIONS;
+use crate::disk::second_cluster::SECOND_CLUSTER;
 
 /// Snapshot that an unfinished recovery keeps in the data directory.
 pub(crate) const RECOVERY_SNAPSHOT: &str = "before-recovery.snapshot";
@@ -17,8 +19,8 @@ pub(crate) const RECOVERING: &str = "identity.recovering";
 /// What the members of an adoption have agreed on, for those that finish later.
 pub(crate) const FIRST_STATE: &str = "adopted-state";
 
-/// All names that a version of Remex has created in a data directory. Each name can also end with `.new`.
-const OWN: [&str; 24] = [
+/// All names that a version of Remex has created in a data directory. Each name can also end with `.new` or `.rebuilt`.
+const OWN: [&str; 26] = [
     "lock",
     "identity",
     RECOVERING,
@@ -26,6 +28,7 @@ const OWN: [&str; 24] = [
     "owner",
     "members",
     FIRST_PEER,
+    SECOND_CLUSTER,
     DEFAULTS,
     RESTORED,
     "adopted",
@@ -34,6 +37,7 @@ const OWN: [&str; 24] = [
     "adopted-files",
     "adopted-peer-option",
     "applied",
+    INCIDENTS,
     PROTECTIONS,
     "log",
     "engine",
@@ -47,5 +51,6 @@ const OWN: [&str; 24] = [
 
 pub(crate) fn is_own(name: &OsStr) -> bool {
     let name = name.to_str().unwrap_or_default();
-    OWN.contains(&name.strip_suffix(".new").unwrap_or(name))
+    let unfinished = name.strip_suffix(".new").or_else(|| name.strip_suffix(".rebuilt"));
+    OWN.contains(&unfinished.unwrap_or(name))
 }

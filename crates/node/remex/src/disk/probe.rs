@@ -10,10 +10,12 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use remex_input::lookup;
+use remex_input::resource::Exhausted;
 use remex_replica::Capacity;
 
 use crate::config::timeouts::STUCK;
 use crate::disk::data_directory::Directory;
+use crate::disk::quarantine::{LOSSES, SET_ASIDE};
 use crate::disk::replica_storage::capacity;
 use crate::unpoisoned::lock;
 
@@ -36,6 +38,8 @@ pub(crate) struct ProbeState {
     pub(crate) waiting_since: Option<Instant>,
     /// The end of the last test, and its results for the log and the engine.
     pub(crate) last: Option<(Instant, Vec<TestedDisk>)>,
+    /// Whether the thread for the last test could not be started.
+    pub(crate) lacks_thread: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -47,7 +51,10 @@ pub(crate) struct TestedDisk {
     pub(crate) fastest_sync: Option<Duration>,
     /// `None` after an error.
     pub(crate) capacity: Option<Capacity>,
-    /// The folder with the data from before a repair, if it exists.
+    /// The resource without which the test could not create a file.
+    pub(crate) exhausted: Option<Exhausted>,
+    /// The folder with the data from before a repair, if it exists and may be deleted. After a salvage, it has the only
+    /// copy of the lost data.
     pub(crate) quarantine: Option<PathBuf>,
 }
 
@@ -73,8 +80,9 @@ impl DiskProbe {
                     let disks =
                         parts.map(|(part, folder, parent)| test(part, &folder, &parent, &shared));
                     let last = Some((Instant::now(), disks.into()));
-                    *lock(&shared) = ProbeState { waiting_since: None, last };
+                    *lock(&shared) = ProbeState { waiting_since: None, last, lacks_thread: false };
                 });
+            state.lacks_thread = thread.is_err();
             state.waiting_since = thread.is_ok().then(Instant::now);
         }
         before
@@ -92,7 +100,9 @@ fn test(part: &'static str, folder: &Path, parent: &Path, state: &Mutex<ProbeSta
         fastest_sync: time_syncs(if lookup::may_exist(folder) { folder } else { &parent }, state)
             .ok(),
         capacity: capacity(&parent).ok(),
-        quarantine: Some(parent.join("set-aside")).filter(|path| lookup::may_exist(path)),
+        exhausted: open_unnamed(&parent).err().and_then(|error| Exhausted::of(&error)),
+        quarantine: Some(parent.join(SET_ASIDE))
+            .filter(|path| lookup::may_exist(path) && !lookup::may_exist(&path.join(LOSSES))),
     }
 }
 
@@ -116,13 +126,13 @@ fn time_syncs(folder: &Path, state: &Mutex<ProbeState>) -> io::Result<Duration> 
 
 /// Creates a file without a name, so that a crash leaves nothing in the folder.
 #[cfg(target_os = "linux")]
-fn open_unnamed(folder: &Path) -> io::Result<File> {
+pub(super) fn open_unnamed(folder: &Path) -> io::Result<File> {
     use rustix::fs::{Mode, OFlags};
     let flags = OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC;
     Ok(rustix::fs::open(folder, flags, Mode::RUSR | Mode::WUSR)?.into())
 }
 
 #[cfg(not(target_os = "linux"))]
-fn open_unnamed(_: &Path) -> io::Result<File> {
+pub(super) fn open_unnamed(_: &Path) -> io::Result<File> {
     Err(io::ErrorKind::Unsupported.into())
 }

@@ -98,12 +98,23 @@ impl Protections {
         let path = data_dir.join(PROTECTIONS);
         let at = |source| OpenError::DataDir { path: path.clone(), source };
         let Some(bytes) = if_exists(read_file(&path)).map_err(at)? else { return Ok(None) };
-        Self::parse(&String::from_utf8_lossy(&bytes)).map(Some).ok_or_else(|| {
+        let parsed = Self::parse(&String::from_utf8_lossy(&bytes));
+        parsed.or_else(|| Self::parse_with_flipped_bit(&bytes)).map(Some).ok_or_else(|| {
             OpenError::Identity(format!(
                 "the file {} is damaged; check that the node has all its options for security, and \
                  delete this file",
                 path.display()
             ))
+        })
+    }
+
+    /// Any two valid files differ in many bits, so at most one is a single bit away.
+    fn parse_with_flipped_bit(bytes: &[u8]) -> Option<Self> {
+        const FILE_BYTES_MAX: usize = 64;
+        (0..8 * bytes.len().min(FILE_BYTES_MAX)).find_map(|bit| {
+            let mut candidate = bytes.to_vec();
+            candidate[bit / 8] ^= 1 << (bit % 8);
+            Self::parse(str::from_utf8(&candidate).ok()?)
         })
     }
 

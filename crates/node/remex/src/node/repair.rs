@@ -13,7 +13,6 @@ use std::time::Duration;
 
 use remex_consensus::Mark;
 use remex_engine::LsmOptions;
-use remex_input::lookup::Need;
 use remex_model::{ErrorCode, Index};
 use remex_replica::{Damage, Damaged, Step};
 
@@ -32,14 +31,13 @@ use crate::shared::status::Stage;
 use crate::{Fatal, OpenError};
 
 /// Log filters of users contain this name, so it does not follow the module.
-const LOG_TARGET: &str = "remex::repair";
+pub(super) const LOG_TARGET: &str = "remex::repair";
 
 /// Pause before each attempt to repair the data of this node. During the first pause, the other members
 /// notice that this node is disconnected.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// Carries out a step that repairs damaged data, and returns the next step. Returns an error if the cluster
-/// has no other members.
+/// Carries out a step that repairs damaged data, and returns the next step.
 pub(crate) async fn run(node_context: &NodeContext, step: &Step) -> Result<Step, Fatal> {
     let next = match step {
         Step::Repair(damage) => select_repair(node_context, damage),
@@ -60,19 +58,16 @@ pub(crate) fn addresses(node_context: &NodeContext) -> Vec<String> {
             addresses.push(address.clone());
         }
     }
+    // The callers contact these addresses in turn.
+    remex_tls::dns::prefetch(&addresses);
     addresses
 }
 
 fn select_repair(node_context: &NodeContext, damage: &Damage) -> Result<Step, OpenError> {
     let NodeContext { config, directory, snapshot_dir, local, .. } = node_context;
-    // Data that seems to be lost may be intact on a disk that is not mounted.
-    directory.data_dirs().check_files(Need::Write)?;
     let Some(cluster) = local.identity.cluster() else {
         return Err(OpenError::Recovery(damage.to_string()));
     };
-    if addresses(node_context).is_empty() {
-        return Err(recovery::recovery_error(&damage.to_string()));
-    }
     node_context.status.set_stage(Stage::Repairing);
     // The state may be unreadable, but the status must name members that clients can ask.
     if node_context.status.membership().is_empty() {

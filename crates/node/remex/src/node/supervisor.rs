@@ -4,14 +4,14 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use remex_replica::Step;
+use remex_replica::{Damage, Step};
 use tokio::sync::OwnedMutexGuard;
 
 use crate::disk::identity::Phase;
 use crate::membership::identity::JoinedCluster;
 use crate::node::generation::{Ended, Generation, driver_panicked};
-use crate::node::repair;
-use crate::replica::recovery::{self, RecoveryFailure};
+use crate::node::{repair, rescue};
+use crate::replica::recovery::RecoveryFailure;
 use crate::requests::context::NodeContext;
 use crate::shared::status::Stage;
 use crate::unpoisoned::lock;
@@ -113,6 +113,7 @@ pub(crate) async fn run(
             // A member joins no other cluster, unless it has accepted an invitation.
             Step::Join | Step::Run => open(&node_context, &slot).await,
             Step::Leave(reason) => leave(&node_context, &reason).map(Err),
+            Step::Repair(damage) => begin_repair(&node_context, &slot, damage).await.map(Err),
             step => repair::run(&node_context, &step).await.map(Err),
         };
         started = match done {
@@ -128,6 +129,29 @@ pub(crate) async fn run(
                 return;
             }
         };
+    }
+}
+
+/// Repairs damage from the node's own files, or returns the step that repairs it with the help of other members.
+async fn begin_repair(
+    node_context: &Arc<NodeContext>,
+    slot: &GenerationSlot,
+    damage: Damage,
+) -> Result<Step, Fatal> {
+    // The guard keeps the data directory locked if the node stops meanwhile.
+    let change = slot.begin_change().await;
+    let step = Step::Repair(damage.clone());
+    let shared = Arc::clone(node_context);
+    let rescuing = tokio::task::spawn_blocking(move || {
+        let rescued = rescue::run(&shared, &damage);
+        drop(change);
+        rescued
+    });
+    match rescuing.await {
+        Ok(Ok(Some(next))) => Ok(next),
+        Ok(Ok(None)) => repair::run(node_context, &step).await,
+        Ok(Err(error)) => Err(Fatal::Failed(error.to_string())),
+        Err(error) => Err(Fatal::Failed(format!("cannot repair the data of this node: {error}"))),
     }
 }
 
@@ -231,7 +255,7 @@ pub(crate) fn open_first(
             .map(Err)
             .map_err(|fatal| OpenError::Removed(fatal.to_string())),
         Step::Repair(damage) if repair::addresses(node_context).is_empty() => {
-            Err(recovery::recovery_error(&damage.to_string()))
+            Ok(Err(rescue::run(node_context, &damage)?.unwrap_or(Step::Repair(damage))))
         }
         step => Ok(Err(step)),
     }

@@ -7,6 +7,7 @@ use std::path::Path;
 
 use remex_input::lookup;
 
+use crate::disk::data_directory::read_identity;
 use crate::disk::file_ops::{if_exists, open_file};
 use crate::disk::names::{RECOVERING, is_own};
 
@@ -41,7 +42,8 @@ fn is_identity(path: &Path) -> io::Result<bool> {
     }
     let mut start = Vec::new();
     open_file(path)?.take(MAGIC.len() as u64).read_to_end(&mut start)?;
-    Ok(start == MAGIC)
+    // The flipped bit of a damaged file may be in these bytes.
+    Ok(start == MAGIC || read_identity(path).is_ok())
 }
 
 /// Returns whether this is a directory without any file in it or its subdirectories.

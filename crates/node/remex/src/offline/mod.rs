@@ -14,6 +14,7 @@ mod member;
 mod reader;
 mod recover;
 mod revisions;
+mod salvage;
 mod survivor;
 mod workspace;
 
@@ -43,6 +44,8 @@ pub use self::member::{last_membership, rename};
 pub use self::reader::SnapshotReader;
 pub use self::recover::recover;
 use self::revisions::skip_used_revisions;
+#[doc(hidden)]
+pub use self::salvage::{Report, Salvaged, check_engine};
 pub use self::survivor::{Survivor, inspect};
 #[doc(hidden)]
 pub use crate::disk::access::check_directories;

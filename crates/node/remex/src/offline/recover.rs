@@ -15,6 +15,8 @@ use super::{
 use crate::OpenError;
 use crate::disk::data_directory::{Directory, read_identity};
 use crate::disk::file_ops::remove_file;
+use crate::disk::placement::DataPart;
+use crate::disk::quarantine::keep_part;
 use crate::disk::replica_storage::SnapshotDir;
 use crate::replica::snapshots::export_to;
 
@@ -38,24 +40,39 @@ pub fn recover(data_dir: &Path) -> Result<NewCluster, OpenError> {
     if !is_begun {
         // An earlier attempt may have left a snapshot. It may be old, because the node may have run since.
         remove_file(&snapshot).map_err(|error| failed(&error))?;
-        export(&directory, &identity, &snapshot)?;
-        // From here on, the node can no longer start as a member of the old cluster. Its new state may
-        // contain entries that the old cluster has not committed.
-        fs::rename(&identity, &recovering)
-            .and_then(|()| File::open(data_dir)?.sync_all())
-            .map_err(|error| failed(&error))?;
+        export(&directory, &identity)?;
+        begin(&directory)?;
     } else if !lookup::exists(&snapshot)? {
-        export(&directory, &recovering, &snapshot)?;
+        export(&directory, &recovering)?;
     }
+    finish(&directory)
+}
+
+/// Keeps the node from starting as a member of the old cluster. Its new state may contain entries that the old cluster has
+/// not committed.
+pub(super) fn begin(directory: &Directory) -> Result<(), OpenError> {
+    let data_dir = directory.path();
+    fs::rename(data_dir.join("identity"), data_dir.join(RECOVERING))
+        .and_then(|()| File::open(data_dir)?.sync_all())
+        .map_err(|error| not_recovered(data_dir, &error))
+}
+
+/// Creates the new cluster from the snapshot of a recovery that has begun.
+pub(super) fn finish(directory: &Directory) -> Result<NewCluster, OpenError> {
+    let data_dir = directory.path();
+    let failed = |error: &dyn std::fmt::Display| not_recovered(data_dir, error);
+    let (snapshot, recovering) = (data_dir.join(RECOVERY_SNAPSHOT), data_dir.join(RECOVERING));
     let Some(survivor) = read_identity(&recovering)? else {
         return Err(failed(&"the identity file is missing"));
     };
-    directory.quarantine_once()?;
+    for part in [DataPart::Log, DataPart::Engine] {
+        keep_part(directory.data_dirs(), part).map_err(|error| failed(&error))?;
+    }
     // The snapshot of this recovery contains all data. Once the new identity exists, the node can start, so the other
     // files of the old cluster are deleted before.
     SnapshotDir::open(directory.snapshots())?.discard_pending().map_err(|error| failed(&error))?;
     remove_file(&data_dir.join("members")).map_err(|error| failed(&error))?;
-    let founded = create_cluster(&directory, &snapshot, survivor.name, |state| {
+    let founded = create_cluster(directory, &snapshot, survivor.name, |state| {
         Ok(skip_used_revisions(state)?)
     })
     .map_err(|error| match error {
@@ -76,7 +93,7 @@ pub(super) fn not_recovered(data_dir: &Path, error: &dyn std::fmt::Display) -> O
 }
 
 /// Writes the state of a stopped node to a snapshot, including all entries of its log.
-fn export(directory: &Directory, identity: &Path, snapshot: &Path) -> Result<(), OpenError> {
+fn export(directory: &Directory, identity: &Path) -> Result<(), OpenError> {
     let failed = |error: &dyn std::fmt::Display| not_recovered(directory.path(), error);
     let Some(identity) = read_identity(identity)? else {
         return Err(failed(&"the identity file is missing"));
@@ -84,6 +101,13 @@ fn export(directory: &Directory, identity: &Path, snapshot: &Path) -> Result<(),
     let workspace = create_workspace(directory)?;
     // Another leader may have replaced unconfirmed entries, and used their revisions for other writes.
     let replayed = replay(directory, identity, &workspace, skip_used_revisions)?;
+    store_snapshot(directory, replayed)
+}
+
+/// Writes the snapshot from which [`finish`] creates the cluster.
+pub(super) fn store_snapshot(directory: &Directory, replayed: Replayed) -> Result<(), OpenError> {
+    let failed = |error: &dyn std::fmt::Display| not_recovered(directory.path(), error);
+    let snapshot = directory.path().join(RECOVERY_SNAPSHOT);
     let part = snapshot.with_extension("part");
     write_snapshot(directory, replayed, &part)?;
     // The snapshot gets its final name last. If a recovery is interrupted, the next one continues with the

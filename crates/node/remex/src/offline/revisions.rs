@@ -22,6 +22,11 @@ const FIRST_MAX: u64 = (1 << 53) - (1 << 50);
 
 /// Skips all revisions that other clusters with this state may have used, and writes the state to its engine.
 pub(super) fn skip_used_revisions(state: &mut State<LsmEngine>) -> Result<(), SnapshotError> {
+    Ok(state.skip_revisions(find_unused_revision(state)?)?)
+}
+
+/// Returns a revision above all that other clusters with this state may have used.
+pub(super) fn find_unused_revision(state: &State<LsmEngine>) -> Result<Revision, SnapshotError> {
     let now = WallTime::now().since_1970();
     let now_us = u64::try_from(now.as_micros()).unwrap_or(u64::MAX);
     let last = state.revision();
@@ -29,7 +34,7 @@ pub(super) fn skip_used_revisions(state: &mut State<LsmEngine>) -> Result<(), Sn
         let text = format!("its revision {last} is too close to the limit of 2^53");
         return Err(std::io::Error::other(text).into());
     };
-    Ok(state.skip_revisions(next)?)
+    Ok(next)
 }
 
 /// Returns the first revision for data whose last write has the revision `last` and the time `written_ms`. Returns

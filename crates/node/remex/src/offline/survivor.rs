@@ -11,12 +11,16 @@ use remex_replica::{LogFit, entry_from_log};
 use remex_state::snapshot::SnapshotError;
 use remex_state::{Fatal, Options, State};
 
+use super::salvage::damaged;
 use super::workspace::Workspace;
 use super::{Contents, is_recovering};
+use crate::disk::access::check_unused;
+use crate::disk::applied_file::AppliedFile;
 use crate::disk::data_directory::Directory;
 use crate::disk::identity::{Identity, Phase};
 use crate::disk::random;
 use crate::disk::replica_storage::pending_in;
+use crate::replica::committed::is_only_voter;
 use crate::replica::recovery::log_options;
 use crate::{Config, OpenError};
 
@@ -80,6 +84,9 @@ pub(super) fn check_is_node(data_dir: &Path) -> Result<(), OpenError> {
         return Ok(());
     }
     Contents::of(data_dir)?.check(data_dir)?;
+    if lookup::exists(&data_dir.join("places"))? {
+        check_unused(data_dir, Directory::open_read_only(data_dir)?.data_dirs())?;
+    }
     Err(not_a_node(data_dir))
 }
 
@@ -120,14 +127,18 @@ pub(super) fn replay(
     let Opened { engine, mut state, installed } = opened;
     let applied = state.applied();
     let mut committed_membership = state.membership();
-    let log = has_log.then(|| open_log(directory, cluster, id)).transpose();
+    let is_alone = is_only_voter(&committed_membership, id);
+    let log = has_log.then(|| open_log(directory, cluster, id, is_alone)).transpose();
     let (hard_state, damage) = match log {
         Ok(None) => (remex_log::HardState::default(), None),
         Ok(Some(log)) => {
             let damage = match LogFit::of(&log, &state, installed) {
                 Ok(LogFit::Continues) => {
                     committed_membership = apply_log(&mut state, &log, id, before_unconfirmed)
-                        .map_err(|error| unreadable(directory, &error))?;
+                        .map_err(|error| match error.downcast_ref() {
+                            Some(fatal) => unusable_state(directory, fatal),
+                            None => unreadable(directory, &error),
+                        })?;
                     None
                 }
                 Ok(LogFit::Superseded) => None,
@@ -191,7 +202,7 @@ fn open_state(
         .map_err(Fatal::from)
         .and_then(|engine| Opened::new(engine, founded, false));
     let Some(path) = pending_in(&directory.snapshots()) else {
-        return create_cluster.map_err(|error| failed(&error));
+        return create_cluster.map_err(|error| unusable_state(directory, &error));
     };
     let imported =
         workspace.import(&path, cluster).and_then(|engine| Ok(Opened::new(engine, None, true)?));
@@ -203,6 +214,7 @@ fn open_state(
         }
         (_, Ok(imported)) => Ok(imported),
         (Ok(create_cluster), Err(error)) if error.is_damage() => Ok(create_cluster),
+        (Err(fatal), Err(error)) if error.is_damage() => Err(unusable_state(directory, &fatal)),
         (_, Err(error)) => Err(failed(&error)),
     }
 }
@@ -212,6 +224,7 @@ fn open_log(
     directory: &Directory,
     cluster: ClusterId,
     node: NodeId,
+    is_only_voter: bool,
 ) -> Result<ReadOnlyLog<FileDisk>, String> {
     let path = directory.log();
     let lost = |error: &dyn std::fmt::Display| {
@@ -220,7 +233,13 @@ fn open_log(
     let disk = FileDisk::read_only(&path).map_err(|error| lost(&error))?;
     let segment_bytes = Config::new(directory.path()).segment_bytes;
     let seed = random::id().map_err(|error| lost(&error))?;
-    let log = ReadOnlyLog::open(disk, log_options(cluster, node, segment_bytes, seed));
+    let mut options = log_options(cluster, node, segment_bytes, seed);
+    // As at a start, the only voter must not take damage in its last write for an incomplete write.
+    if is_only_voter {
+        options.synced_index =
+            AppliedFile::read(directory, cluster).map_or(0, |mark| mark.index.get());
+    }
+    let log = ReadOnlyLog::open(disk, options);
     log.map_err(|error| lost(&error))?.ok_or_else(|| lost(&"it is empty"))
 }
 
@@ -271,6 +290,10 @@ fn apply_through(
         }
     }
     Ok(())
+}
+
+fn unusable_state(directory: &Directory, error: &Fatal) -> OpenError {
+    if error.is_damage() { damaged(directory, error) } else { unreadable(directory, error) }
 }
 
 fn unreadable(directory: &Directory, error: &dyn std::fmt::Display) -> OpenError {

@@ -58,6 +58,11 @@ impl Workspace {
         Ok(Arc::new(LsmEngine::open(&copy, LsmOptions::default())?))
     }
 
+    /// Creates an empty engine.
+    pub(super) fn create_engine(&self, name: &str) -> Result<Arc<LsmEngine>, EngineError> {
+        Ok(Arc::new(LsmEngine::open(&self.path.join(name), LsmOptions::default())?))
+    }
+
     /// Creates an engine from a snapshot of this cluster.
     pub(super) fn import(
         &self,

@@ -4,7 +4,7 @@ use remex_consensus::{EntryKind, InitialState, Mark};
 use remex_model::{Index, Membership, MembershipChange, NodeId};
 
 /// Returns whether no entry can be committed, and no leader elected, without this node.
-pub(super) fn is_only_voter(membership: &Membership, node: NodeId) -> bool {
+pub(crate) fn is_only_voter(membership: &Membership, node: NodeId) -> bool {
     membership.voters().eq([node]) && !membership.is_joint()
 }
 

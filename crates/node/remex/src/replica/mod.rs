@@ -5,11 +5,14 @@
 
 pub(crate) mod background;
 mod cleaner;
-mod committed;
+pub(crate) mod committed;
 pub(crate) mod compactor;
 pub(crate) mod driver;
+mod first_start;
 pub(crate) mod forward_timeout;
 pub(crate) mod handle;
+mod history_trimmer;
 pub(crate) mod indexer;
+pub(crate) mod rebuild;
 pub(crate) mod recovery;
 pub(crate) mod snapshots;

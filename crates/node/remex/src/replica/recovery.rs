@@ -10,6 +10,8 @@ use std::sync::{Arc, RwLock};
 use remex_consensus::{Config as CoreConfig, Core, Mark};
 use remex_engine::{LsmEngine, LsmOptions};
 use remex_input::lookup::Need;
+use remex_input::memory;
+use remex_input::resource::{Exhausted, lacks_inodes};
 use remex_log::{FileDisk, Log, Options as LogOptions, Owner};
 use remex_model::{ClusterId, Index, Member, Membership, NodeId};
 use remex_replica::{
@@ -21,8 +23,12 @@ use remex_state::{Options as StateOptions, Retention, SpaceOptions};
 use crate::config::settings::{entry_bytes_max, segment_room};
 use crate::disk::applied_file::AppliedFile;
 use crate::disk::data_directory::Directory;
+use crate::disk::peer_marks::PeerMarks;
+use crate::disk::quarantine::salvage_hint;
 use crate::disk::replica_storage::{NodeStorage, SnapshotDir, capacity};
-use crate::replica::committed::last_committed;
+use crate::replica::committed::{is_only_voter, last_committed};
+use crate::replica::first_start;
+use crate::replica::rebuild::is_bad_sector;
 use crate::{Config, OpenError};
 
 /// Log filters of users contain this name, so it does not follow the module.
@@ -133,6 +139,23 @@ pub(crate) struct RecoveryParameters<'a> {
     pub(crate) run_id: u64,
 }
 
+impl RecoveryParameters<'_> {
+    /// Returns whether the node is the only voter, as far as its small files tell.
+    pub(crate) fn was_only_voter(&self) -> bool {
+        let membership = PeerMarks::read(self.directory).membership;
+        if membership.is_empty() {
+            return self.initial_members.len() == 1;
+        }
+        is_only_voter(&membership, self.node)
+    }
+
+    /// Returns an entry that the log must not take for an incomplete write, because no other voter could send it again.
+    fn synced_index(&self) -> u64 {
+        let applied = AppliedFile::read(self.directory, self.cluster);
+        applied.filter(|_| self.has_log && self.was_only_voter()).map_or(0, |mark| mark.index.get())
+    }
+}
+
 /// Opens and recovers the replica in the data directory.
 pub(crate) fn open(
     parameters: &RecoveryParameters<'_>,
@@ -143,8 +166,11 @@ pub(crate) fn open(
     let (snapshots, options) = (snapshot_dir.clone(), sizes.engine);
     let storage = NodeStorage { directory: Arc::clone(directory), snapshots, options };
     let convert_error = |error| convert_error(error, directory, snapshot_dir);
-    let mut recovery =
-        Recovery::open(&storage, recovery_options(parameters, sizes)).map_err(convert_error)?;
+    let options = recovery_options(parameters, sizes);
+    if !parameters.has_log {
+        first_start::remove_leftovers(directory, options.log.clone())?;
+    }
+    let mut recovery = Recovery::open(&storage, options).map_err(convert_error)?;
     log_recovery(&recovery);
     let mut start = recovery.finish(&storage).map_err(convert_error)?;
     let applied = AppliedFile::read(directory, parameters.cluster);
@@ -167,7 +193,10 @@ pub(crate) fn open(
     Ok(RecoveredReplica { storage, engine, state, log, core, position, sizes, installed })
 }
 
-fn recovery_options(parameters: &RecoveryParameters<'_>, sizes: StorageSizes) -> RecoveryOptions {
+pub(super) fn recovery_options(
+    parameters: &RecoveryParameters<'_>,
+    sizes: StorageSizes,
+) -> RecoveryOptions {
     let retention = Retention {
         history_bytes_max: parameters.config.history_bytes,
         history_age_ms: parameters.config.history_age_ms,
@@ -181,18 +210,22 @@ fn recovery_options(parameters: &RecoveryParameters<'_>, sizes: StorageSizes) ->
         has_log: parameters.has_log,
         state: StateOptions {
             buffer_bytes_max: sizes.buffer_bytes,
+            recent_bytes_max: memory::scale(StateOptions::default().recent_bytes_max),
             retention,
             history_disk_bytes: sizes.history_bytes,
             space: parameters.space,
             run_id: Some(parameters.run_id),
             ..StateOptions::default()
         },
-        log: log_options(
-            parameters.cluster,
-            parameters.node,
-            sizes.segment_bytes,
-            parameters.run_id,
-        ),
+        log: LogOptions {
+            synced_index: parameters.synced_index(),
+            ..log_options(
+                parameters.cluster,
+                parameters.node,
+                sizes.segment_bytes,
+                parameters.run_id,
+            )
+        },
     }
 }
 
@@ -248,9 +281,17 @@ fn convert_error(
         return RecoveryFailure::Ended(ending);
     }
     let detail = format!("{place}: {error}");
+    if error.is_full() && directory.disks().iter().any(|disk| lacks_inodes(disk)) {
+        return OpenError::Recovery(format!("cannot open {place}: {}", Exhausted::Inodes)).into();
+    }
     RecoveryFailure::Error(match error {
         RecoveryError::Directory(source) => OpenError::DataDir { path: directory.log(), source },
         RecoveryError::Engine(error) if error.is_full() => disk_full_error(&detail),
+        RecoveryError::Engine(error) if is_bad_sector(&error) => OpenError::Recovery(format!(
+            "cannot open {detail}. Nothing was changed; check the disk, and start the node again. If \
+             the error stays and no other member has the data, {}",
+            salvage_hint(directory.path())
+        )),
         _ => open_error(&detail),
     })
 }
@@ -261,13 +302,14 @@ fn installation_error(error: &RecoveryError, snapshot_dir: &SnapshotDir) -> Open
     let path = path.display();
     if error.is_full() {
         return OpenError::Full(format!(
-            "the disk is too full to install the snapshot {path}: {error}; free disk space (the \
-             folder `set-aside` next to the engine can be deleted)"
+            "the disk is too full to install the snapshot {path}: {error}; free disk space, for \
+             example by moving the folder `set-aside` next to the engine to another disk"
         ));
     }
     OpenError::Recovery(format!(
-        "cannot install the snapshot {path}: {error}. Delete this file, and the node fetches \
-         another snapshot"
+        "cannot install the snapshot {path}: {error}. Remove the cause, and start the node \
+         again. If other members have the data, you can also move this file away, and the node \
+         fetches another snapshot"
     ))
 }
 
@@ -286,10 +328,12 @@ pub(crate) fn log_options(
 fn core_config(config: &Config, id: NodeId, run_id: u64) -> CoreConfig {
     let tick_ms = tick_ms(config);
     let ticks = |ms: u64| usize::try_from(ms.div_ceil(tick_ms)).unwrap_or(usize::MAX).max(1);
+    let usual = CoreConfig::new(id, run_id);
     CoreConfig {
+        tail_bytes_max: memory::scale(usual.tail_bytes_max),
         election_ticks: ticks(config.election_timeout_ms),
         heartbeat_ticks: ticks(config.heartbeat_ms),
-        ..CoreConfig::new(id, run_id)
+        ..usual
     }
 }
 
@@ -320,14 +364,5 @@ fn disk_full_error(detail: &str) -> OpenError {
 pub(crate) fn open_error(detail: &str) -> OpenError {
     OpenError::Recovery(format!(
         "cannot open {detail}. Nothing was changed; remove the cause, and start the node again"
-    ))
-}
-
-/// Returns the error for damaged data that no other member can replace.
-pub(crate) fn recovery_error(detail: &str) -> OpenError {
-    OpenError::Recovery(format!(
-        "this node cannot repair its damaged data, because it knows no other member: {detail}. \
-         Nothing was changed. Restore the data directory from a backup (remex snapshot restore), or \
-         replace the node"
     ))
 }

@@ -185,7 +185,9 @@ async fn damage_in_single_node_cluster_is_an_error_with_position() {
         put(&cluster.service("n1"), "key", &number.to_string()).await;
     }
     cluster.stop("n1").await;
-    rot(&cluster.directory("n1").join("log"));
+    for segment in fs::read_dir(cluster.directory("n1").join("log")).unwrap() {
+        fs::write(segment.unwrap().path(), "damaged").unwrap();
+    }
     let error = cluster.try_start(config).await.map(|_| ()).unwrap_err().to_string();
     assert!(error.contains("offset") && error.contains("log"), "{error}");
 }

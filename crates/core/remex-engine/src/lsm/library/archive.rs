@@ -56,6 +56,14 @@ pub(super) fn sections(path: &Path, file: &File) -> Result<Vec<Section>, EngineE
     parse(sections, offset).ok_or_else(|| damaged("the section list of the table file is invalid"))
 }
 
+/// Returns the sections of a file in memory, without a check of their checksum.
+pub(super) fn sections_in(content: &Bytes) -> Option<Vec<Section>> {
+    let mut position = &content.last_chunk::<16>()?[..];
+    let (offset, bytes) = (position.get_u64_le(), position.get_u64_le());
+    let rest = content.get(usize::try_from(offset).ok()?..)?;
+    parse(content.slice_ref(rest.get(..usize::try_from(bytes).ok()?)?), offset)
+}
+
 fn read(file: &File, offset: u64, length: u64) -> std::io::Result<Bytes> {
     let length = usize::try_from(length).expect("the callers limit the length");
     let mut out = vec![0; length];

@@ -69,13 +69,14 @@ impl Manifest {
         let bytes = (content.len() + CURRENT_BYTES) as u64;
         let file = File::open(&list).map_err(|error| read_error(&list, error))?;
         let sections = archive::sections(&list, &file)?;
-        let tables = sections
+        let runs = sections
             .iter()
             .find(|section| section.name == "tables")
-            .and_then(|section| tables(&Bytes::from(content), section))
+            .and_then(|section| decode_runs(&Bytes::from(content), section))
             .ok_or_else(|| corrupt(&list, "the list of tables is invalid"))?;
         let folder = directory.join("tables");
-        let tables = tables.into_iter().map(|number| folder.join(number.to_string())).collect();
+        let tables = runs.iter().flat_map(|run| &run.tables);
+        let tables = tables.map(|table| folder.join(table.id.to_string())).collect();
         Ok(Some(Self { number, bytes, tables }))
     }
 
@@ -90,24 +91,38 @@ impl Manifest {
     }
 }
 
-/// Returns the numbers of all tables.
-fn tables(content: &Bytes, section: &archive::Section) -> Option<Vec<u64>> {
+/// A sorted run in a manifest.
+pub(crate) struct ListedRun {
+    pub(crate) level: u8,
+    pub(crate) tables: Vec<ListedTable>,
+}
+
+pub(crate) struct ListedTable {
+    pub(crate) id: u64,
+    pub(crate) seqno: u64,
+}
+
+/// Returns all sorted runs, newest first.
+pub(super) fn decode_runs(content: &Bytes, section: &archive::Section) -> Option<Vec<ListedRun>> {
     let start = usize::try_from(section.offset).ok()?;
     let length = usize::try_from(section.length).ok()?;
     let mut input = content.slice(start..start.checked_add(length)?);
-    let mut tables = Vec::new();
-    for _ in 0..input.try_get_u8().ok()? {
+    let mut runs = Vec::new();
+    for level in 0..input.try_get_u8().ok()? {
         for _ in 0..input.try_get_u8().ok()? {
+            let mut tables = Vec::new();
             for _ in 0..input.try_get_u32_le().ok()? {
                 if input.remaining() < TABLE_BYTES {
                     return None;
                 }
-                tables.push(input.get_u64_le());
-                input.advance(TABLE_BYTES - 8);
+                let id = input.get_u64_le();
+                input.advance(TABLE_BYTES - 16);
+                tables.push(ListedTable { id, seqno: input.get_u64_le() });
             }
+            runs.push(ListedRun { level, tables });
         }
     }
-    input.is_empty().then_some(tables)
+    input.is_empty().then_some(runs)
 }
 
 fn read(path: &Path) -> Result<Option<Vec<u8>>, EngineError> {

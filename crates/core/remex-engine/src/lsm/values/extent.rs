@@ -10,6 +10,16 @@ pub(super) struct Extent {
     pub(super) offset: u64,
 }
 
+impl Extent {
+    /// Returns the position of a frame, if a file with these extents and this size of its frames contains it.
+    pub(super) fn find_offset(extents: &[Self], frame_bytes: u64, address: u64) -> Option<u64> {
+        let (before, after) = extents.split_at(extents.partition_point(|it| it.address <= address));
+        let end = after.first().map_or(frame_bytes, |next| next.offset);
+        let offset = before.last().map(|it| it.offset.saturating_add(address - it.address));
+        offset.filter(|offset| *offset < end)
+    }
+}
+
 pub(super) fn encode_extents(extents: &[Extent]) -> Vec<u8> {
     let numbers = extents.iter().flat_map(|extent| [extent.address, extent.offset]);
     let mut stored: Vec<u8> = numbers.flat_map(u64::to_le_bytes).collect();

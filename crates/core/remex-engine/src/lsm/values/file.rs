@@ -122,11 +122,7 @@ impl ValueFile {
 
     /// Returns the position of a frame, if the file contains it.
     pub(super) fn offset_of(&self, address: u64) -> Result<Option<u64>, EngineError> {
-        let extents = self.extents()?;
-        let (before, after) = extents.split_at(extents.partition_point(|it| it.address <= address));
-        let end = after.first().map_or(self.entry.frame_bytes, |next| next.offset);
-        let offset = before.last().map(|it| it.offset.saturating_add(address - it.address));
-        Ok(offset.filter(|offset| *offset < end))
+        Ok(Extent::find_offset(self.extents()?, self.entry.frame_bytes, address))
     }
 
     /// Returns the addresses of each extent, in ascending order.

@@ -46,7 +46,7 @@ impl FileList {
         Ok(list)
     }
 
-    fn decode(folder: &Folder, row: &[u8]) -> Option<Self> {
+    pub(super) fn decode(folder: &Folder, row: &[u8]) -> Option<Self> {
         let (1..=VERSION, mut row) = row.split_first()? else { return None };
         let (next_address, first_byte_max) = (row.try_get_u64_le().ok()?, row.try_get_u8().ok()?);
         let mut files = Vec::new();

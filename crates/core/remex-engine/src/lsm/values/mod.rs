@@ -20,6 +20,7 @@
 mod build_heads;
 mod cached_file;
 mod copy;
+mod damaged_values;
 mod extent;
 mod file;
 mod format;
@@ -33,6 +34,7 @@ mod sweep;
 mod unread;
 mod writer;
 
+pub(super) use self::damaged_values::{DamagedValues, FoundValue};
 pub(super) use self::file::{Folder, ValueFile};
 pub(super) use self::format::{Content, Reference};
 pub(super) use self::list::FileList;

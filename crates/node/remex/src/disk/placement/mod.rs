@@ -40,6 +40,7 @@ use self::preview::{Claim, check_claim, check_parent_access};
 use crate::disk::access::{Needs, check_files, holds_anything};
 use crate::disk::file_ops::{create_durably, open_file};
 use crate::disk::folder_lock::{FolderLock, TryLock};
+use crate::disk::quarantine::SET_ASIDE;
 use crate::disk::random;
 use crate::{Config, OpenError};
 
@@ -138,6 +139,7 @@ impl DataDirs {
                 places_file
             }
         };
+        places_file.mend(&data_dir);
         if !lookup::exists(&data_dir.join(OWNER))? {
             places_file.write_owner(&data_dir, &data_dir).map_err(|error| at(&data_dir, error))?;
         }
@@ -199,7 +201,7 @@ impl DataDirs {
     /// Returns the quarantine: the directory for damaged or replaced data of the log, the engine or the
     /// snapshots.
     pub(crate) fn quarantine_dir(&self, part: DataPart) -> PathBuf {
-        self.parent_dir(part).join("set-aside").join(part.folder())
+        self.parent_dir(part).join(SET_ASIDE).join(part.folder())
     }
 
     pub(crate) fn unlock(&self) -> io::Result<()> {
@@ -243,9 +245,9 @@ impl DataDirs {
         };
         Err(OpenError::Identity(format!(
             "the {name} of this node is in {parent_dir}, but {what}. Check that the disk is \
-             mounted, and start the node again. If the data on this disk is lost permanently, run \
-             `mkdir -p {parent_dir} && cp {data_dir}/owner {parent_dir}/`, and the node fetches \
-             its data from the other members"
+             mounted, and start the node again. If only its file `owner` is damaged, or if the data \
+             on this disk is lost permanently, run `mkdir -p {parent_dir} && cp {data_dir}/owner \
+             {parent_dir}/`, and the node fetches any missing data from the other members"
         )))
     }
 
@@ -432,7 +434,7 @@ fn check_layout(data_dir: &Path, parent_dirs: &ParentDirs) -> Result<(), OpenErr
     for (part, parent_dir) in DataPart::ALL.into_iter().zip(parent_dirs) {
         let Some(parent_dir) = parent_dir else { continue };
         let outer = DataPart::ALL.into_iter().zip(parent_dirs).find_map(|(other, other_home)| {
-            let folders = [other.folder(), "set-aside", "engine.new"];
+            let folders = [other.folder(), SET_ASIDE, "engine.new"];
             let other_home = other_home.as_deref()?;
             let mut folders = folders.into_iter().map(|name| other_home.join(name));
             folders.find(|folder| parent_dir.starts_with(folder) || data_dir.starts_with(folder))
@@ -457,11 +459,7 @@ fn distinct(parent_dirs: &ParentDirs) -> BTreeSet<&Path> {
 }
 
 fn missing_places_file(data_dir: &Path) -> OpenError {
-    OpenError::Identity(format!(
-        "the file {}/places, which contains the paths of the node's data, is missing; restore it \
-         from a backup, or delete the data directory and let the node join again",
-        data_dir.display()
-    ))
+    places_file::lost_places_file(data_dir, "missing")
 }
 
 fn at(parent_dir: &Path, error: io::Error) -> OpenError {

@@ -7,11 +7,14 @@ use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
+use remex_log::correct_flipped_bit;
 use remex_model::{DecodeError, Decoder, Encoder};
 
 use super::ParentDirs;
 use crate::OpenError;
+use crate::disk::access::holds_anything;
 use crate::disk::file_ops::{add_checksum, if_exists, read_file, replace, verify_checksum};
+use crate::disk::quarantine::rewrite_file;
 
 const MAGIC: &[u8; 8] = b"RMXPLAC1";
 
@@ -39,20 +42,42 @@ impl PlacesFile {
     pub(super) fn read(data_dir: &Path) -> Result<Option<Self>, OpenError> {
         let path = data_dir.join(PLACES);
         let at = |source| OpenError::DataDir { path: path.clone(), source };
-        let Some(bytes) = if_exists(read_file(&path)).map_err(at)? else { return Ok(None) };
-        decode(&bytes).map(Some).map_err(|why| {
-            OpenError::Identity(format!(
-                "the file {}, which contains the paths of the node's data, is damaged ({why}); \
-                 restore it from a backup, or delete the data directory and let the node join \
-                 again",
-                path.display()
-            ))
-        })
+        let Some(mut bytes) = if_exists(read_file(&path)).map_err(at)? else {
+            return Self::derive(data_dir);
+        };
+        correct_flipped_bit(&mut bytes);
+        match decode(&bytes) {
+            Ok(places_file) => Ok(Some(places_file)),
+            Err(why) => {
+                let damaged = || lost_places_file(data_dir, &format!("damaged ({why})"));
+                Self::derive(data_dir)?.ok_or_else(damaged).map(Some)
+            }
+        }
+    }
+
+    /// Returns the content of a lost file, if the log and the engine are in the data directory itself.
+    fn derive(data_dir: &Path) -> Result<Option<Self>, OpenError> {
+        let Ok(OwnerFile::Node { mark, .. }) = OwnerFile::of(data_dir) else { return Ok(None) };
+        let has_both =
+            holds_anything(&data_dir.join("log"))? && holds_anything(&data_dir.join("engine"))?;
+        Ok(has_both.then(|| Self { mark, is_complete: true, parent_dirs: ParentDirs::default() }))
+    }
+
+    /// Replaces the file if [`Self::read`] had to correct or derive this content.
+    pub(super) fn mend(&self, data_dir: &Path) {
+        if !read_file(&data_dir.join(PLACES)).is_ok_and(|bytes| decode(&bytes).is_ok()) {
+            rewrite_file(data_dir, PLACES, &self.encode());
+        }
     }
 
     /// Writes the directories for log, engine and snapshots to the file `places`. Replaces the old file
     /// atomically.
     pub(super) fn write(&self, data_dir: &Path) -> Result<(), OpenError> {
+        replace(data_dir, PLACES, &self.encode())
+            .map_err(|source| OpenError::DataDir { path: data_dir.join(PLACES), source })
+    }
+
+    fn encode(&self) -> Vec<u8> {
         let mut out = MAGIC.to_vec();
         let mut encoder = Encoder::new(&mut out);
         encoder.u64(self.mark);
@@ -63,8 +88,7 @@ impl PlacesFile {
             );
         }
         add_checksum(&mut out);
-        replace(data_dir, PLACES, &out)
-            .map_err(|source| OpenError::DataDir { path: data_dir.join(PLACES), source })
+        out
     }
 
     /// Writes and syncs the file `owner`, which shows that a directory contains data of this node.
@@ -76,6 +100,15 @@ impl PlacesFile {
         );
         replace(parent_dir, OWNER, text.as_bytes())
     }
+}
+
+pub(super) fn lost_places_file(data_dir: &Path, state: &str) -> OpenError {
+    OpenError::Identity(format!(
+        "the file {0}/places, which contains the paths of the node's data, is {state}; copy the \
+         folders `log` and `engine` from their disks into {0}, and start the node without separate \
+         directories",
+        data_dir.display()
+    ))
 }
 
 fn decode(bytes: &[u8]) -> Result<PlacesFile, String> {
@@ -133,13 +166,16 @@ mod tests {
         let places_file =
             PlacesFile { mark: 7, is_complete: true, parent_dirs: [Some(odd), None, None] };
         places_file.write(folder.path()).unwrap();
-        assert_eq!(PlacesFile::read(folder.path()).unwrap(), Some(places_file));
+        assert_eq!(PlacesFile::read(folder.path()).unwrap(), Some(places_file.clone()));
 
         let path = folder.path().join(PLACES);
         let good = fs::read(&path).unwrap();
         for position in 0..good.len() {
             let mut bad = good.clone();
             bad[position] ^= 1;
+            fs::write(&path, &bad).unwrap();
+            assert_eq!(PlacesFile::read(folder.path()).unwrap().as_ref(), Some(&places_file));
+            bad[position] ^= 2;
             fs::write(&path, &bad).unwrap();
             let error = PlacesFile::read(folder.path()).unwrap_err().to_string();
             assert!(error.contains("damaged"), "byte {position}: {error}");

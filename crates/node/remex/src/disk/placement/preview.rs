@@ -73,7 +73,7 @@ pub(super) fn check_claim(parent_dir: &Path, mark: Option<u64>) -> Result<Claim,
         OwnerFile::Node { data_dir, .. } => {
             return Err(OpenError::Identity(format!(
                 "the directory {} belongs to another node, whose data directory is {data_dir}; \
-                 {MOUNT}, use another directory, or delete its content if that node does not exist \
+                 {MOUNT}, use another directory, or move its content away if that node does not exist \
                  any more",
                 parent_dir.display()
             )));

@@ -266,6 +266,7 @@ fn quarantine_stays_on_same_disk() {
     // Data that is moved to quarantine does not overwrite older data there.
     fs::create_dir_all(directory.log()).unwrap();
     fs::write(directory.log().join("2.log"), "later").unwrap();
-    directory.quarantine_once().unwrap();
+    crate::disk::quarantine::keep_part(directory.data_dirs(), DataPart::Log).unwrap();
+    assert!(dirs.path("fast/set-aside/log.2/2.log").exists());
     assert!(dirs.path("fast/set-aside/log/1.log").exists() && !directory.log().exists());
 }

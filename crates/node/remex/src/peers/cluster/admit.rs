@@ -31,7 +31,7 @@ impl Cluster {
                 RefusalCode::OtherCluster,
                 format!(
                     "{local} and {remote} do not belong to the same cluster; correct their lists \
-                     of nodes, or start one of them with an empty data directory to let it join \
+                     of nodes, or move the data directory of one of them away to let it join \
                      the other cluster"
                 ),
             ));
@@ -251,6 +251,8 @@ mod tests {
             supports: SupportedVersions::OWN,
             reads_reports: true,
             is_observable: true,
+            expected_name: None,
+            has_two_lanes: true,
             front_end: remex_input::hint::FrontEnd::Serve,
         }
     }

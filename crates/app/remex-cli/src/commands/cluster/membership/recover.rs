@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::Args;
 use remex::OpenError;
-use remex::offline::{self, RespondingMember, Survivor};
+use remex::offline::{self, RespondingMember, Salvaged, Survivor};
 
 use crate::commands::cluster::snapshot::restore::print_created;
 use crate::commands::dry_run::{self, DryRun};
@@ -16,6 +16,9 @@ use crate::terminal::shell;
 
 /// Time limit for contacting the other members, all at the same time.
 const CONTACT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Number of lost keys that a salvage prints. Its report file has all.
+const SHOWN_KEYS_MAX: usize = 200;
 
 /// Create a new cluster from the data of one node, after the quorum was lost permanently
 #[derive(Debug, Args)]
@@ -28,6 +31,9 @@ cluster id. Writes that only the lost nodes had are lost. The directory `set-asi
 previous files. Other surviving nodes join the new cluster with empty data directories. Never
 recover a second node.
 
+With --salvage, the command also rescues the only node of a cluster whose files are damaged. It
+saves what is readable, and lists the rest, also in the file `set-aside/losses`.
+
 Prints what may be lost and asks for confirmation. Exit code 9 if the recovery was not confirmed or
 is not needed: the node runs, it is the only voter, or other members still respond.
 Output formats: value (default): the id of the new cluster; json.
@@ -35,7 +41,8 @@ Output formats: value (default): the id of the new cluster; json.
 Examples:
   remex cluster compare /var/lib/remex /mnt/n2/remex
   remex cluster recover --data-dir /var/lib/remex/data
-  remex cluster recover --data-dir /var/lib/remex/data --yes")]
+  remex cluster recover --data-dir /var/lib/remex/data --yes
+  remex cluster recover --data-dir /var/lib/remex/data --salvage --dry-run")]
 pub(crate) struct Recover {
     /// Data directory of the node
     #[arg(long, value_name = "DIR")]
@@ -43,6 +50,9 @@ pub(crate) struct Recover {
     /// Recover the node even if it seems to need no recovery. The node must be stopped
     #[arg(long)]
     force: bool,
+    /// Save what is readable of damaged files, and list what is not
+    #[arg(long)]
+    salvage: bool,
     #[command(flatten)]
     dry_run: DryRun,
 }
@@ -51,12 +61,21 @@ impl Recover {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
         let data_dir = shell::quoted(&self.data_dir.display().to_string());
-        match offline::inspect(&self.data_dir).map_err(not_inspected)? {
+        let inspected = self.inspect();
+        let needs_salvage = match &inspected {
+            Ok(None) => false,
+            // Without a salvage, the only voter would lose its whole log for one damaged entry.
+            Ok(Some(it)) => it.damage.is_some() && (self.salvage || it.is_quorum(&[it.node])),
+            Err(_) => self.salvage,
+        };
+        if needs_salvage
+            && let Some(salvaged) = Salvaged::read(&self.data_dir).map_err(not_inspected)?
+        {
+            return self.install(Box::new(salvaged), &data_dir, format, globals).await;
+        }
+        match inspected.map_err(not_inspected)? {
             Some(survivor) => {
-                if !self.force {
-                    let answering = offline::contact_members(&survivor, CONTACT_TIMEOUT).await;
-                    check_lost(&survivor, &answering, &data_dir)?;
-                }
+                self.check_others(&survivor, &data_dir).await?;
                 consequences(&survivor).iter().for_each(|line| output::note_line(line));
                 if !globals.yes && !self.dry_run.is_on {
                     ask(&survivor).await?;
@@ -73,6 +92,65 @@ impl Recover {
         }
         let created = offline::recover(&self.data_dir)?;
         print_created(&created, &self.data_dir, format, globals)
+    }
+
+    fn inspect(&self) -> Result<Option<Survivor>, OpenError> {
+        let Some(survivor) = offline::inspect(&self.data_dir)? else { return Ok(None) };
+        offline::check_engine(&self.data_dir)?;
+        Ok(Some(survivor))
+    }
+
+    async fn check_others(&self, survivor: &Survivor, data_dir: &str) -> Result<(), Failure> {
+        if self.force {
+            return Ok(());
+        }
+        let answering = offline::contact_members(survivor, CONTACT_TIMEOUT).await;
+        check_lost(survivor, &answering, data_dir)?;
+        check_lookups(survivor)
+    }
+
+    /// Shows the losses of a salvage, and completes it after a confirmation. `data_dir` is quoted for a shell.
+    async fn install(
+        &self,
+        salvaged: Box<Salvaged>,
+        data_dir: &str,
+        format: Format,
+        globals: &Globals,
+    ) -> Result<(), Failure> {
+        let survivor = salvaged.survivor().clone();
+        self.check_others(&survivor, data_dir).await?;
+        let Survivor { name, cluster, .. } = &survivor;
+        output::note_line(&format!(
+            "The files of {name} in cluster {cluster} are damaged. The result of a salvage:"
+        ));
+        for line in salvaged.report.describe(SHOWN_KEYS_MAX) {
+            output::note_line(&format!("  {line}"));
+        }
+        if survivor.membership.len() > 1 {
+            output::note_line("  LOST    acknowledged writes that only the other members have");
+            output::note_line(&describe_others(&survivor));
+        }
+        if self.dry_run.is_on {
+            let action =
+                format!("create a new cluster of one node from the readable data in {data_dir}");
+            return dry_run::print(globals, &[action]);
+        }
+        if !globals.yes {
+            ask(&survivor).await?;
+        }
+        let is_locked = salvaged.report.is_locked();
+        let (created, report) = salvaged.install()?;
+        output::note_line(&format!(
+            "The whole list is in {}, beside the damaged files.",
+            report.display()
+        ));
+        print_created(&created, &self.data_dir, format, globals)?;
+        if is_locked {
+            output::note_line(&format!(
+                "Once the node runs, get a token of root with: remex auth recover --data-dir {data_dir}"
+            ));
+        }
+        Ok(())
     }
 }
 
@@ -140,6 +218,23 @@ fn check_lost(
     )
 }
 
+/// Returns an error if silent name servers have prevented the contact with a member, which may be running.
+fn check_lookups(survivor: &Survivor) -> Result<(), Failure> {
+    for (member, _) in survivor.membership.members() {
+        let Some(error) = remex_tls::dns::find_problem(&member.peer_address) else { continue };
+        let message = format!("cannot find out whether {} still runs: {error}", member.name);
+        if error.is_unanswered() {
+            let hint = "check the name servers in /etc/resolv.conf; to recover the node anyway, add --force";
+            return Err(
+                Failure::new(Exit::Protected, format!("{message}; nothing was changed")).hint(hint)
+            );
+        }
+        // The name of a lost machine or container often vanishes with it.
+        output::note_line(&format!("warning: {message}"));
+    }
+    Ok(())
+}
+
 async fn ask(survivor: &Survivor) -> Result<(), Failure> {
     let word = survivor.cluster.to_string();
     let question = format!("Type the id of the lost cluster ({word}) to continue: ");
@@ -153,14 +248,6 @@ fn consequences(survivor: &Survivor) -> Vec<String> {
         1 => "1 entry".to_owned(),
         count => format!("{count} entries"),
     };
-    let mut others: Vec<&str> = survivor
-        .membership
-        .members()
-        .filter(|(member, _)| member.id != *node)
-        .map(|(member, _)| member.name.as_str())
-        .collect();
-    others.sort_unstable();
-    let others = if others.is_empty() { "none".to_owned() } else { others.join(", ") };
     let mut lines = vec![
         format!(
             "The log of {name} ({node}) in cluster {cluster} ends with entry {last} of term {last_term}."
@@ -172,12 +259,25 @@ fn consequences(survivor: &Survivor) -> Vec<String> {
     ];
     if let Some(damage) = &survivor.damage {
         lines.push(format!("  LOST  later writes of this node: {damage}"));
+        lines.push("To keep the readable ones of these writes, add --salvage.".to_owned());
     }
-    lines.push(format!(
+    lines.push(describe_others(survivor));
+    lines
+}
+
+fn describe_others(survivor: &Survivor) -> String {
+    let mut others: Vec<&str> = survivor
+        .membership
+        .members()
+        .filter(|(member, _)| member.id != survivor.node)
+        .map(|(member, _)| member.name.as_str())
+        .collect();
+    others.sort_unstable();
+    let others = if others.is_empty() { "none".to_owned() } else { others.join(", ") };
+    format!(
         "The other members ({others}) do not belong to the new cluster. Never start them with their \
          old data again: they would continue the old cluster beside the new one."
-    ));
-    lines
+    )
 }
 
 #[cfg(test)]

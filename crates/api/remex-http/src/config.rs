@@ -54,7 +54,7 @@ pub struct Options {
     pub request_timeout_ms: u64,
     /// Timeout of a membership change in milliseconds. A new voter must first catch up.
     pub change_timeout_ms: u64,
-    /// Timeout for creating a snapshot in milliseconds. Sending the snapshot has no timeout.
+    /// Longest time without progress while a snapshot is created, in milliseconds. Sending the snapshot has no timeout.
     pub snapshot_timeout_ms: u64,
     /// Maximum number of snapshots that are sent at the same time. Each of them uses a thread.
     pub snapshots_max: usize,

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use remex_input::memory;
 use remex_input::open_files::FileBudget;
 use remex_model::{Admin, Service};
 
@@ -51,7 +52,7 @@ pub struct Options {
     pub streams_max: usize,
     /// Maximum number of [snapshots](crate::Server::begin_snapshot) that are sent at the same time.
     pub snapshots_max: usize,
-    /// Timeout for creating a snapshot. Sending it has no timeout.
+    /// Longest time without progress while a snapshot is created. Sending it has no timeout.
     pub snapshot_timeout_ms: u64,
     /// Additional host names of this node. A request over loopback must have a known host name.
     pub allow_hosts: Vec<String>,
@@ -86,7 +87,7 @@ impl Default for Options {
             idle_timeout_ms: 60_000,
             drain_timeout_ms: 6_000,
             connections_max: 10_000,
-            memory_bytes_max: 256 * 1024 * 1024,
+            memory_bytes_max: memory::scale(256 * 1024 * 1024),
             streams_max: 10_000,
             snapshots_max: 4,
             snapshot_timeout_ms: 600_000,

@@ -133,6 +133,36 @@ impl Server {
         Ok((permit, call.deadline_in(Duration::from_millis(self.options.snapshot_timeout_ms))))
     }
 
+    /// Waits for the creation of a snapshot, as long as it makes progress.
+    ///
+    /// # Errors
+    /// The error of `creation`, or [`ErrorCode::Timeout`].
+    #[doc(hidden)]
+    pub async fn wait_for_snapshot<T>(
+        &self,
+        call: &Call,
+        creation: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, Error> {
+        let mut creation = std::pin::pin!(creation);
+        let progress = || self.admin.unpacker().map(|node| node.progress());
+        let limit = Duration::from_millis(self.options.snapshot_timeout_ms);
+        loop {
+            let before = progress();
+            if let Ok(result) =
+                tokio::time::timeout_at(call.deadline_in(limit).into(), &mut creation).await
+            {
+                return result;
+            }
+            if progress() == before {
+                return Err(Error::new(
+                    ErrorCode::Timeout,
+                    "the node did not create the snapshot in time",
+                )
+                .retry_after(1000));
+            }
+        }
+    }
+
     /// Checks a permission of the caller. Methods of `Service` and `Admin` with a context do this themselves.
     ///
     /// # Errors

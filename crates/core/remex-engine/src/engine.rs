@@ -14,7 +14,7 @@ pub type Row = Result<(Bytes, Bytes), EngineError>;
 pub type Rows = Box<dyn Iterator<Item = Row> + Send>;
 
 /// An iterator that reads all data of an engine to find damage, see [`Engine::scrub`]. Each step
-/// reads about one megabyte and returns the number of bytes. No items follow an error.
+/// reads up to one megabyte and returns the number of bytes. No items follow an error.
 pub type Scrub = Box<dyn Iterator<Item = Result<u64, EngineError>> + Send>;
 
 /// Order of a scan.
@@ -114,7 +114,8 @@ pub trait Engine: fmt::Debug + Send + Sync + 'static {
     fn expect_gets_below(&self, _bound: &[u8]) {}
 
     /// Tells the engine that [`Engine::get`] will soon be called for these keys. Does not wait for the disk.
-    fn read_ahead(&self, _keys: &mut dyn Iterator<Item = Vec<u8>>) {}
+    /// Without `with_large_values`, the call will be [`Engine::get_lazy`].
+    fn read_ahead(&self, _keys: &mut dyn Iterator<Item = Vec<u8>>, _with_large_values: bool) {}
 
     /// Returns the rows between two keys. Later changes do not affect the iterator.
     fn scan(&self, start: Bound<&[u8]>, end: Bound<&[u8]>, direction: Direction) -> Rows;

@@ -51,10 +51,21 @@ pub struct SpareJob<D: Disk> {
     disk: Arc<D>,
     name: String,
     bytes: u64,
+    /// The size of the current segments.
+    bytes_min: u64,
     spare_jobs: Arc<()>,
 }
 
 impl<D: Disk> SpareJob<D> {
+    /// Keeps the current size of the segments if they would grow beyond `bytes_max`.
+    #[must_use]
+    pub fn limit_growth(mut self, bytes_max: u64) -> Self {
+        if self.bytes > bytes_max {
+            self.bytes = self.bytes_min;
+        }
+        self
+    }
+
     /// Creates a file for a later log segment. This takes as long as writing a whole segment. The
     /// caller must pass the result to [`Log::add_spare`].
     ///
@@ -62,7 +73,16 @@ impl<D: Disk> SpareJob<D> {
     /// [`LogError::Full`] or [`LogError::Io`] if the file cannot be created. The log stays usable:
     /// [`Log::append`] creates the file when it needs the next segment.
     pub fn run(self) -> Result<Spare<D>, LogError> {
-        let mut spare = make(&*self.disk, self.name, self.bytes).map_err(full_or_io)?;
+        self.run_in_pieces(&|| FILL_SYNC_BYTES)
+    }
+
+    /// Like [`Self::run`]. `next_piece` may pause, and returns the number of bytes until the next sync.
+    ///
+    /// # Errors
+    /// See [`Self::run`].
+    pub fn run_in_pieces(self, next_piece: &dyn Fn() -> u64) -> Result<Spare<D>, LogError> {
+        let mut spare =
+            make_in_pieces(&*self.disk, self.name, self.bytes, next_piece).map_err(full_or_io)?;
         spare.spare_jobs = Some(self.spare_jobs);
         Ok(spare)
     }
@@ -70,7 +90,16 @@ impl<D: Disk> SpareJob<D> {
 
 /// Creates a file with this number of zeros and syncs it.
 pub(crate) fn make<D: Disk>(disk: &D, name: String, bytes: u64) -> Result<Spare<D>, IoFailure> {
-    let made = fill(disk, &name, bytes);
+    make_in_pieces(disk, name, bytes, &|| FILL_SYNC_BYTES)
+}
+
+fn make_in_pieces<D: Disk>(
+    disk: &D,
+    name: String,
+    bytes: u64,
+    next_piece: &dyn Fn() -> u64,
+) -> Result<Spare<D>, IoFailure> {
+    let made = fill(disk, &name, bytes, next_piece);
     if made.is_err() {
         // Deletes the incomplete file if possible. Otherwise, the next start deletes it, because
         // its size is wrong.
@@ -79,20 +108,26 @@ pub(crate) fn make<D: Disk>(disk: &D, name: String, bytes: u64) -> Result<Spare<
     Ok(Spare { file: made?, name, bytes, salt: 0, spare_jobs: None })
 }
 
-fn fill<D: Disk>(disk: &D, name: &str, bytes: u64) -> Result<D::File, IoFailure> {
+fn fill<D: Disk>(
+    disk: &D,
+    name: &str,
+    bytes: u64,
+    next_piece: &dyn Fn() -> u64,
+) -> Result<D::File, IoFailure> {
     let file = disk.create(name).map_err(failed("create", name))?;
     let piece_bytes = usize::try_from(bytes).map_or(FILL_BYTES, |bytes| bytes.min(FILL_BYTES));
     let zeros = vec![0; piece_bytes];
-    let (mut offset, mut synced) = (0, 0);
+    let mut offset = 0;
+    let mut sync_offset = next_piece();
     while offset < bytes {
         let left =
             usize::try_from(bytes - offset).map_or(piece_bytes, |left| left.min(piece_bytes));
         let piece = zeros.split_at(left).0;
         file.write_all_at(piece, offset).map_err(failed_at("fill", name, offset))?;
         offset += left as u64;
-        if offset - synced >= FILL_SYNC_BYTES || offset == bytes {
+        if offset >= sync_offset || offset == bytes {
             file.sync().map_err(failed("sync", name))?;
-            synced = offset;
+            sync_offset = offset + next_piece();
         }
     }
     Ok(file)
@@ -111,6 +146,7 @@ impl<D: Disk> Log<D> {
             disk: Arc::clone(&self.disk),
             name: self.next_spare_name(),
             bytes: self.options.grown_size(full_bytes),
+            bytes_min: self.options.segment_size(),
             spare_jobs: Arc::clone(&self.spare_jobs),
         })
     }

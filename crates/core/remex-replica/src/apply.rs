@@ -7,7 +7,7 @@ use remex_engine::Engine;
 use remex_model::ProposalId;
 use remex_state::{AppliedMembership, State};
 
-use crate::{Bug, Ending, Host, Job, Replica, Response, Storage};
+use crate::{Bug, Ending, Host, Job, Now, Replica, Response, Storage};
 
 /// An applied log entry and its effect.
 #[derive(Debug)]
@@ -33,6 +33,36 @@ impl<S: Storage, R> Replica<S, R> {
     /// See [`State::is_crowded`].
     pub fn is_crowded(&self) -> bool {
         self.read_state().is_crowded()
+    }
+
+    /// Returns whether the last turn has left committed entries. The host must then start the next one without waiting.
+    pub fn has_entries_to_apply(&self) -> bool {
+        self.core.has_entries_to_apply() && !self.is_blocked()
+    }
+
+    /// Applies the entries of the recovered log that are known to be committed. The host calls this before it
+    /// serves reads, which would otherwise miss these entries until the first turn.
+    ///
+    /// # Errors
+    /// Returns an error if the replica has ended. The caller must drop it then.
+    pub fn replay(&mut self, now: Now, host: &mut impl Host<S, R>) -> Result<(), Ending> {
+        (self.now, self.wall_ms) = (now.monotonic, now.wall_ms);
+        self.run_core(host)?;
+        while self.core.has_entries_to_apply() {
+            self.run_core(host)?;
+        }
+        Ok(())
+    }
+
+    /// Applies committed entries until the time of the turn is over. Each call of the core returns one slice of them.
+    pub(crate) fn apply_further_slices(
+        &mut self,
+        host: &mut impl Host<S, R>,
+    ) -> Result<(), Ending> {
+        while self.has_entries_to_apply() && host.has_time_left() {
+            self.run_core(host)?;
+        }
+        Ok(())
     }
 
     /// Carries out effects in order. If entries must wait for a flush, so do the later effects that need them.
@@ -80,6 +110,8 @@ impl<S: Storage, R> Replica<S, R> {
         let mut applied = Vec::with_capacity(entries.len());
         {
             let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
+            // A watcher that arrives after this question needs the lock too, and then finds these entries in the history.
+            state.set_needs_previous(host.needs_previous());
             let mut entries = entries.into_iter();
             while let Some(entry) = entries.next() {
                 applied.push(apply_entry(&mut state, entry)?);

@@ -35,6 +35,13 @@ pub trait Host<S: Storage, R> {
     /// Sends the messages in the output buffers. The replica calls this before long operations.
     fn deliver(&mut self);
 
+    /// Returns whether a peer has both [lanes](remex_consensus::Lane). The releases up to 0.5 have one.
+    fn has_two_lanes(&self, peer: NodeId) -> bool;
+
+    /// Returns whether this turn may apply further entries. Otherwise they wait for the next turn, so that a slow disk delays
+    /// the messages of peers only briefly.
+    fn has_time_left(&self) -> bool;
+
     /// Reports an applied entry. The state is not locked during this call.
     fn applied(&mut self, applied: &AppliedEntry);
 
@@ -56,6 +63,11 @@ pub trait Host<S: Storage, R> {
 
     /// Reports that two members have different states.
     fn state_differs(&mut self, difference: &Difference);
+
+    /// Returns whether a client or a watcher waits for the records that puts replace. The state is locked during the call.
+    fn needs_previous(&self) -> bool {
+        true
+    }
 
     /// Returns whether the replica must contain this bug. Only the simulator returns true.
     fn has_bug(&self, _bug: Bug) -> bool {

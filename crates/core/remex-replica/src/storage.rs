@@ -64,6 +64,14 @@ pub trait Storage: fmt::Debug + Send + Sync + 'static {
         snapshot: snapshot::Reader<Self::Snapshot>,
     ) -> Result<(), SnapshotError>;
 
+    /// Creates a log segment in advance.
+    ///
+    /// # Errors
+    /// See [`SpareJob::run`].
+    fn make_segment(&self, job: SpareJob<Self::Disk>) -> Result<Spare<Self::Disk>, LogError> {
+        job.run()
+    }
+
     /// Measures the file systems of log and engine.
     ///
     /// # Errors
@@ -108,7 +116,12 @@ pub enum StorageDone<S: Storage> {
     /// The engine contains the changes now.
     Flushed(FrozenBuffer<S::Engine>),
     /// The disk had no space for the changes.
-    NotFlushed(FrozenBuffer<S::Engine>),
+    NotFlushed {
+        /// The changes.
+        frozen: FrozenBuffer<S::Engine>,
+        /// Whether the cause is a disk quota.
+        exceeds_quota: bool,
+    },
 }
 
 impl<S: Storage> fmt::Debug for StorageDone<S> {
@@ -118,7 +131,7 @@ impl<S: Storage> fmt::Debug for StorageDone<S> {
             Self::SegmentMade(_) => "SegmentMade",
             Self::SegmentRemoved(_) => "SegmentRemoved",
             Self::Flushed(_) => "Flushed",
-            Self::NotFlushed(_) => "NotFlushed",
+            Self::NotFlushed { .. } => "NotFlushed",
         })
     }
 }
@@ -132,13 +145,17 @@ impl<S: Storage> StorageJob<S> {
         let done = match self {
             Self::Measure => StorageDone::Measured(storage.measure()?),
             // Without a segment in advance, the log creates one when it needs it.
-            Self::MakeSegment(job) => StorageDone::SegmentMade(unless_full(job.run())?),
+            Self::MakeSegment(job) => {
+                StorageDone::SegmentMade(unless_full(storage.make_segment(job))?)
+            }
             Self::RemoveSegment(job) => StorageDone::SegmentRemoved(unless_full(job.run())?),
             Self::Flush { frozen, engine, unmerged_bytes_max } => {
                 merge(&*engine, unmerged_bytes_max)?;
                 match frozen.write() {
                     Ok(()) => StorageDone::Flushed(frozen),
-                    Err(error) if error.is_full() => StorageDone::NotFlushed(frozen),
+                    Err(error) if error.is_full() => {
+                        StorageDone::NotFlushed { frozen, exceeds_quota: error.exceeds_quota() }
+                    }
                     Err(error) => {
                         return Err(Ending::of_state("cannot write the data to disk", &error));
                     }

@@ -30,6 +30,7 @@ pub struct FrozenBuffer<E> {
     buffer: Arc<Buffer>,
     tables: Box<Unwritten>,
     drops_history: bool,
+    is_ingested: AtomicBool,
     written: AtomicBool,
 }
 
@@ -144,6 +145,7 @@ impl<E: Engine> State<E> {
             buffer,
             tables: Box::new(Unwritten::take(&mut self.tables)),
             drops_history: std::mem::take(&mut self.drops_history),
+            is_ingested: AtomicBool::new(false),
             written: AtomicBool::new(false),
         }
     }
@@ -185,12 +187,16 @@ impl<E: Engine> FrozenBuffer<E> {
     /// the buffer is unchanged and can be written again later. After any other error the node must
     /// stop, because the contents of the disk are unknown.
     pub fn write(&self) -> Result<(), Fatal> {
-        self.engine.ingest(&mut |sink| self.tables.fill(&self.buffer, sink))?;
+        // A second run could not share the replaced values, because they are no longer the current ones.
+        if !self.is_ingested.load(Ordering::Acquire) {
+            self.engine.ingest(&mut |sink| self.tables.fill(&self.buffer, sink))?;
+            self.is_ingested.store(true, Ordering::Release);
+        }
         self.tables.release_rows();
         if self.drops_history {
             // The store has dropped its history to free disk space, so the engine can remove all
             // history rows.
-            self.engine.drop_range(&[rows::HISTORY], &[rows::REQUESTS])?;
+            self.engine.drop_range(rows::HISTORY_ROWS.start, rows::HISTORY_ROWS.end)?;
         }
         self.written.store(true, Ordering::Release);
         Ok(())

@@ -25,9 +25,9 @@ const CHILDREN: usize = 116;
 const UNUSED_PART: usize = 16;
 
 /// A database that is being written.
-#[derive(Debug)]
 pub(crate) struct Pages<'a> {
-    out: BufWriter<&'a File>,
+    file: &'a File,
+    out: BufWriter<Box<dyn Write + 'a>>,
     count: u64,
     /// The root page of each complete bucket.
     buckets: BTreeMap<&'static str, u64>,
@@ -36,8 +36,13 @@ pub(crate) struct Pages<'a> {
 impl<'a> Pages<'a> {
     /// Begins a database in an empty file.
     pub(crate) fn new(file: &'a File) -> io::Result<Self> {
-        let out = BufWriter::with_capacity(64 * PAGE_BYTES, file);
-        let mut pages = Self { out, count: 0, buckets: BTreeMap::new() };
+        Self::with_writer(file, Box::new(file))
+    }
+
+    /// Like [`Self::new`]. `writer` appends to the file.
+    pub(super) fn with_writer(file: &'a File, writer: Box<dyn Write + 'a>) -> io::Result<Self> {
+        let out = BufWriter::with_capacity(64 * PAGE_BYTES, writer);
+        let mut pages = Self { file, out, count: 0, buckets: BTreeMap::new() };
         pages.append(META, 0, [&[], &[]])?;
         pages.append(META, 0, [&[], &[]])?;
         Ok(pages)
@@ -101,7 +106,7 @@ impl<'a> Pages<'a> {
             );
             fields.put_u64_le(checksum(&fields));
             let offset = transaction * PAGE_BYTES as u64 + HEADER_BYTES as u64;
-            self.out.get_ref().write_all_at(&fields, offset)?;
+            self.file.write_all_at(&fields, offset)?;
         }
         Ok(())
     }

@@ -20,7 +20,6 @@ const NO_ROW: u64 = 0;
 
 /// The current keys, and the deletes of the last revision. etcd lets a watch begin at the revision of its compaction, so all
 /// changes of that revision must be in the file.
-#[derive(Debug)]
 pub(super) struct Keys {
     /// Encoded [`KeyValue`]s, ranked by their revision and their row in the snapshot.
     sorter: Sorter,

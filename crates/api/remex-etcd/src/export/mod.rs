@@ -27,7 +27,7 @@ use sha2::{Digest, Sha256};
 use self::bolt::{Pages, Tree};
 use self::keys::{Keys, revision_key};
 use self::rest::Rest;
-use self::sorter::Sorter;
+use self::sorter::{Pace, Sorter};
 use crate::convert;
 use crate::import::bolt::Database;
 use crate::import::snapshot::StoredLease;
@@ -82,24 +82,40 @@ impl Export<'_> {
         file: &File,
         unpack: impl FnOnce(&mut dyn Container) -> Result<Outline, E>,
     ) -> Result<Exported, E> {
+        self.write_paced(file, &|file| Box::new(file), unpack)
+    }
+
+    /// Like [`Self::write`], on the disk of a running node.
+    pub(crate) fn write_paced<E: From<io::Error>>(
+        &self,
+        file: &File,
+        pace: Pace<'_>,
+        unpack: impl FnOnce(&mut dyn Container) -> Result<Outline, E>,
+    ) -> Result<Exported, E> {
         let mut buckets = Buckets {
-            pages: Pages::new(file)?,
-            keys: Keys::new(Sorter::new(self.scratch_dir, SORT_BYTES)?),
+            pages: Pages::with_writer(file, pace(file.try_clone()?))?,
+            keys: Keys::new(Sorter::new(self.scratch_dir, SORT_BYTES, pace)?),
             leases: Tree::new(),
             used_sessions: BTreeSet::new(),
             rest: self.has_rest.then(Rest::new),
             work: Work { check: self.check, unchecked_bytes: 0 },
         };
         let outline = unpack(&mut buckets)?;
-        Ok(self.finish(file, buckets, &outline)?)
+        Ok(self.finish(file, pace, buckets, &outline)?)
     }
 
-    fn finish(&self, file: &File, buckets: Buckets<'_>, outline: &Outline) -> io::Result<Exported> {
+    fn finish(
+        &self,
+        file: &File,
+        pace: Pace<'_>,
+        buckets: Buckets<'_>,
+        outline: &Outline,
+    ) -> io::Result<Exported> {
         let Buckets { mut pages, keys, leases, rest, mut work, .. } = buckets;
         let (count, mut warnings) = (keys.count, warnings::of_accounts(&outline.rules));
         warnings.extend(outline.is_deleting.then(|| warnings::DELETING.to_owned()));
         warnings.extend(warnings::of_largest_entry(keys.entry_bytes_max));
-        let mut places = Sorter::new(self.scratch_dir, SORT_BYTES)?;
+        let mut places = Sorter::new(self.scratch_dir, SORT_BYTES, pace)?;
         keys.finish(&mut pages, outline.revision, &mut places, |bytes| work.add(bytes))?;
         pages.add_bucket("lease", leases)?;
         accounts::write(&mut pages, &outline.rules)?;

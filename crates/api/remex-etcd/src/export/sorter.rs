@@ -15,10 +15,13 @@ const BUFFER_BYTES_MAX: usize = 256 * 1024;
 /// The numbers by which records are sorted.
 pub(super) type Rank = (u64, u64);
 
+/// Returns the writer that appends to a file.
+pub(crate) type Pace<'a> = &'a dyn Fn(File) -> Box<dyn Write>;
+
 /// Writes sorted runs to a file without a name, and merges them. A run has `u64, u64, u64 length, bytes` for each record.
-#[derive(Debug)]
 pub(super) struct Sorter {
     file: File,
+    writer: Box<dyn Write>,
     runs: Vec<Range<u64>>,
     /// The records of the next run, with their positions in `data`.
     records: Vec<(Rank, Range<usize>)>,
@@ -27,9 +30,10 @@ pub(super) struct Sorter {
 }
 
 impl Sorter {
-    pub(super) fn new(scratch_dir: &Path, memory_bytes: usize) -> io::Result<Self> {
+    pub(super) fn new(scratch_dir: &Path, memory_bytes: usize, pace: Pace<'_>) -> io::Result<Self> {
         let file = tempfile::tempfile_in(scratch_dir)?;
-        Ok(Self { file, runs: vec![], records: vec![], data: vec![], memory_bytes })
+        let writer = pace(file.try_clone()?);
+        Ok(Self { file, writer, runs: vec![], records: vec![], data: vec![], memory_bytes })
     }
 
     pub(super) fn add(&mut self, rank: Rank, record: &[u8]) -> io::Result<()> {
@@ -43,8 +47,8 @@ impl Sorter {
 
     fn write_run(&mut self) -> io::Result<()> {
         self.records.sort_unstable_by_key(|(rank, _)| *rank);
-        let mut out = BufWriter::with_capacity(BUFFER_BYTES_MAX, &self.file);
-        let start = out.stream_position()?;
+        let mut out = BufWriter::with_capacity(BUFFER_BYTES_MAX, &mut self.writer);
+        let start = self.file.stream_position()?;
         for ((first, second), range) in self.records.drain(..) {
             out.write_all(
                 [first, second, range.len() as u64].map(u64::to_le_bytes).as_flattened(),
@@ -52,7 +56,7 @@ impl Sorter {
             out.write_all(&self.data[range])?;
         }
         out.flush()?;
-        self.runs.push(start..out.stream_position()?);
+        self.runs.push(start..self.file.stream_position()?);
         self.data.clear();
         Ok(())
     }
@@ -114,7 +118,7 @@ mod tests {
     #[test]
     fn records_are_sorted_within_the_memory() {
         let mut random = fastrand::Rng::with_seed(1);
-        let mut sorter = Sorter::new(&std::env::temp_dir(), 5_000).unwrap();
+        let mut sorter = Sorter::new(&std::env::temp_dir(), 5_000, &|file| Box::new(file)).unwrap();
         let (mut added, mut sorted) = (Vec::new(), Vec::new());
         for number in 0..2_000 {
             let (rank, record) =

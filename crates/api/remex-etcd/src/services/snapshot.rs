@@ -1,13 +1,11 @@
 //! `Maintenance.Snapshot`: the store as a [database of etcd](crate::export).
 
-use std::fs::File;
-use std::io::{self, ErrorKind};
-use std::os::unix::fs::FileExt;
+use std::io::{self, ErrorKind, Read, Seek};
 use std::sync::Arc;
 
 use bytes::Bytes;
 use remex_model::padding::HASH_BYTES;
-use remex_model::{Consistency, Error, ErrorCode, SnapshotSource};
+use remex_model::{Consistency, SnapshotSource};
 use tokio::sync::oneshot;
 
 use crate::api::{Api, CLUSTER_VERSION};
@@ -39,21 +37,22 @@ pub(crate) async fn snapshot(
         None => Consistency::Stale,
     };
     let request = context.call.context_until(deadline).with(consistency);
-    let late = || Error::new(ErrorCode::Timeout, "the node did not create the snapshot in time");
-    let source = remex_ops::within(deadline, context.admin().snapshot(&request), late).await?;
+    let creation = context.admin().snapshot(&request);
+    let source = context.api.server.wait_for_snapshot(&context.call, creation).await?;
     let (api, (client, _connected)) = (Arc::clone(&context.api), oneshot::channel());
-    let (file, exported) = in_thread(move || export(&api, source, &client)).await?;
+    let (mut file, exported) = in_thread(move || export(&api, source, &client)).await?;
     let Exported { revision, keys, bytes, warnings } = exported;
     tracing::info!(%revision, keys, bytes, "sending a snapshot that etcd and Remex can restore; {NOT_IN_ETCD}");
     for warning in warnings {
         tracing::warn!(%revision, "this snapshot would work differently in etcd: {warning}");
     }
-    let (file, database_bytes, mut sent) = (Arc::new(file), bytes - HASH_BYTES, 0);
+    let database_bytes = bytes - HASH_BYTES;
+    let mut sent = 0;
     while sent < bytes {
         // The hash has its own message, and does not count as remaining.
         let end = if sent < database_bytes { database_bytes.min(sent + READ_BYTES) } else { bytes };
-        let file = Arc::clone(&file);
-        let chunk = in_thread(move || read(&file, sent, end)).await?;
+        let chunk;
+        (file, chunk) = in_thread(move || read(&mut file, end - sent).map(|it| (file, it))).await?;
         for blob in chunk.chunks(BLOB_BYTES) {
             sent += blob.len() as u64;
             let message = SnapshotResponse {
@@ -73,7 +72,7 @@ fn export(
     api: &Api,
     source: SnapshotSource,
     client: &oneshot::Sender<()>,
-) -> io::Result<(File, Exported)> {
+) -> io::Result<(Box<dyn Read + Send>, Exported)> {
     let node = api.admin().unpacker().ok_or(ErrorKind::Unsupported)?;
     let (scratch_dir, spare_bytes) =
         (&node.scratch_dir(source.bytes)?, SPARE_BYTES.min(source.bytes));
@@ -81,16 +80,21 @@ fn export(
         true => Err(ErrorKind::ConnectionAborted.into()),
         false => node.scratch_dir(spare_bytes).map(drop),
     };
-    let file = tempfile::tempfile_in(scratch_dir)?;
+    let mut file = tempfile::tempfile_in(scratch_dir)?;
     let export =
         Export { scratch_dir, has_rest: true, quota_bytes: api.options.quota_bytes, check };
-    let exported = export.write(&file, |container| node.unpack(source, container))?;
-    Ok((file, exported))
+    let pace = &|file| node.pace_writing(file);
+    let exported = export.write_paced(&file, pace, |container| node.unpack(source, container))?;
+    file.rewind()?;
+    Ok((node.pace_sending(file), exported))
 }
 
-fn read(file: &File, start: u64, end: u64) -> io::Result<Bytes> {
-    let mut chunk = vec![0; usize::try_from(end - start).map_err(io::Error::other)?];
-    file.read_exact_at(&mut chunk, start)?;
+/// Reads as many messages as the pacing allows at once, and at least one.
+fn read(file: &mut dyn Read, bytes_max: u64) -> io::Result<Bytes> {
+    let mut chunk = vec![0; usize::try_from(bytes_max).map_err(io::Error::other)?];
+    let read = file.read(&mut chunk)?;
+    chunk.truncate(read.max(1).next_multiple_of(BLOB_BYTES));
+    file.read_exact(&mut chunk[read..])?;
     Ok(chunk.into())
 }
 

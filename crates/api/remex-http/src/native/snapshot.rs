@@ -81,10 +81,14 @@ impl Body for SnapshotBody {
 /// Reads the snapshot and sends it in chunks. Stops if the client has disconnected.
 fn read(mut source: SnapshotSource, chunks: &Sender<Bytes>) {
     loop {
-        let mut chunk = Vec::with_capacity(CHUNK_BYTES);
-        match source.read.by_ref().take(CHUNK_BYTES as u64).read_to_end(&mut chunk) {
+        let mut chunk = vec![0; CHUNK_BYTES];
+        // Each read is sent at once, because the node chooses its size for the speed of the link.
+        match source.read.read(&mut chunk) {
             Ok(0) => return,
-            Ok(_) => {
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            Ok(bytes) => {
+                chunk.truncate(bytes);
+                chunk.shrink_to_fit();
                 if chunks.blocking_send(chunk.into()).is_err() {
                     tracing::debug!(
                         "client disconnected before it had received the whole snapshot"

@@ -181,7 +181,7 @@ impl Sample<'_> {
         let mut unneeded_bytes = 0;
         // A sampled block stands for the bytes since the previous one, so no large block is skipped.
         let mut passed_bytes = 0;
-        for block in self.table.table.read_blocks()? {
+        for block in self.table.table.read_blocks(&self.view.indexing.pacer)? {
             let block = block?;
             passed_bytes += block.stored_bytes();
             if passed_bytes >= distance_bytes {

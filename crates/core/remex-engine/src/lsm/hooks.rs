@@ -11,7 +11,7 @@ use super::values::Reference;
 use super::view::View;
 use super::writeback::Writeback;
 use crate::engine::END;
-use crate::{DropFilter, EngineError};
+use crate::{DropFilter, EngineError, Pacer};
 
 /// The functions that the storage library calls for each row of a compaction. The state machine
 /// sets the drop filter later, because it must read the store first.
@@ -19,6 +19,7 @@ use crate::{DropFilter, EngineError};
 pub(super) struct Hooks {
     pub(super) filter: RwLock<Option<Arc<DropFilter>>>,
     pub(super) directory: PathBuf,
+    pub(super) pacer: Arc<Pacer>,
     /// The running compaction writes tables with this or a higher number.
     pub(super) first_table: AtomicU64,
     /// While this is set, compaction moves the values in the packs of this view back to the tables.
@@ -43,7 +44,8 @@ impl Factory for Hooks {
 
     fn make_filter(&self, _: &Context) -> Box<dyn CompactionFilter> {
         let filter = self.drop_filter();
-        let writeback = Writeback::new(&self.directory, self.first_table.load(Ordering::Relaxed));
+        let writeback =
+            Writeback::new(&self.directory, self.first_table.load(Ordering::Relaxed), &self.pacer);
         let unpacked = self.unpacked.read().unwrap_or_else(PoisonError::into_inner).clone();
         Box::new(Filter { filter, unpacked, writeback })
     }

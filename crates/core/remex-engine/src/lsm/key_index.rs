@@ -17,6 +17,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use super::block_starts::BlockStarts;
 use super::library::{self, BlockPlace, Caches, Slice, Table, TableRow};
 use super::values::Reference;
+use crate::Pacer;
 
 /// A table with more blocks gets no index, because too few bits of a slot would remain for the hash.
 const BLOCKS_MAX: usize = 1 << 20;
@@ -28,6 +29,7 @@ pub(crate) struct Indexing {
     /// Clients must not know it, or they could choose keys that make the hash tables slow.
     pub(super) seed: u64,
     pub(super) caches: Caches,
+    pub(super) pacer: Arc<Pacer>,
     /// The ids of the tables that the engine had when it was dropped.
     pub(super) last_tables: OnceLock<Vec<u64>>,
     pub(super) reads_with_full_cache: AtomicU64,
@@ -168,7 +170,8 @@ impl IndexedTable {
         let (mut keys, mut offsets, mut end) = (Vec::new(), vec![0], 0);
         let (mut key, mut starts) = (Vec::new(), BlockStarts::default());
         let (mut large_keys, mut row_ends, mut rows) = (Vec::new(), vec![0], Vec::new());
-        'blocks: for (number, block) in (1..=u32::MAX).zip(self.table.read_blocks()?) {
+        'blocks: for (number, block) in (1..=u32::MAX).zip(self.table.read_blocks(&indexing.pacer)?)
+        {
             let block = block?;
             end += block.stored_bytes();
             offsets.push(end);

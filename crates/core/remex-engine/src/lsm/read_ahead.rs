@@ -19,12 +19,17 @@ pub(super) struct ReadAhead {
 }
 
 impl ReadAhead {
-    pub(super) fn start(&self, view: &View, keys: &mut dyn Iterator<Item = Vec<u8>>) {
+    pub(super) fn start(
+        &self,
+        view: &View,
+        keys: &mut dyn Iterator<Item = Vec<u8>>,
+        with_large_values: bool,
+    ) {
         let keys = Vec::from_iter(keys);
         view.prefetch(&keys);
         let mut left = self.keys_left.load(Ordering::Relaxed);
         for key in keys {
-            let is_cached = request_row(view, &key).unwrap_or(true);
+            let is_cached = request_row(view, &key, with_large_values).unwrap_or(true);
             left = if is_cached { left.saturating_sub(1) } else { KEYS_AFTER_MISS };
             if left == 0 {
                 break;
@@ -35,11 +40,14 @@ impl ReadAhead {
 }
 
 /// Calls [`request`] for the block of a key, or for its large value. Errors are left to the read of the row.
-fn request_row(view: &View, key: &[u8]) -> Option<bool> {
+fn request_row(view: &View, key: &[u8], with_large_values: bool) -> Option<bool> {
     let (table, block) = view.block(key)?;
     let Some(Reference { span, .. }) = table.reference(key, view.indexing.hash(key)?) else {
         return Some(request(&*table.file(&view.indexing).ok()?, block.offset, block.bytes));
     };
+    if !with_large_values {
+        return None;
+    }
     let (file, offset) = view.values.locate(span.address).ok()??;
     Some(request(&*file.open().ok()?, offset, span.bytes))
 }

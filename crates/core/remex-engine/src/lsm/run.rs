@@ -49,7 +49,11 @@ impl LsmEngine {
         self.failed_writes.write(&self.tree, || {
             let files = (*self.views.current().values).clone();
             let mut run = Run {
-                writeback: Writeback::new(&self.hooks.directory, self.tree.next_table_id()),
+                writeback: Writeback::new(
+                    &self.hooks.directory,
+                    self.tree.next_table_id(),
+                    &self.hooks.pacer,
+                ),
                 ingestion: self.tree.ingestion().map_err(convert_error)?,
                 gap_changes: GapChanges::new(&self.views.current()),
                 views: &self.views,

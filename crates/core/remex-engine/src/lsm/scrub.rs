@@ -13,15 +13,13 @@ use xxhash_rust::xxh3::Xxh3Default;
 
 use super::library::{Manifest, TableId, Tree, check_table};
 use super::values::{FileList, ValueFile};
-use crate::EngineError;
 use crate::error::{corrupt, read_error};
-
-/// Number of bytes in one read.
-const SLICE_BYTES: usize = 1 << 20;
+use crate::{EngineError, Pacer};
 
 /// Iterator that reads all files in parts.
 pub(super) struct ScrubParts {
     tree: Tree,
+    pacer: Arc<Pacer>,
     /// Tables that must still be read, in reverse order. `None` before the manifest was checked.
     left: Option<Vec<TableId>>,
     /// Value files that must still be read, unless a sweep deletes them first.
@@ -41,15 +39,24 @@ struct FileReader {
 }
 
 impl ScrubParts {
-    pub(super) fn new(tree: Tree, values: &FileList) -> Self {
+    pub(super) fn new(tree: Tree, values: &FileList, pacer: Arc<Pacer>) -> Self {
         let value_files = values.files.iter().map(Arc::downgrade).collect();
-        Self { tree, left: None, value_files, current: None, buffer: Vec::new(), ended: false }
+        Self {
+            tree,
+            pacer,
+            left: None,
+            value_files,
+            current: None,
+            buffer: Vec::new(),
+            ended: false,
+        }
     }
 
     fn slice(&mut self) -> Result<Option<u64>, EngineError> {
         loop {
             if let Some(reading) = &mut self.current {
-                match reading.slice(&mut self.buffer)? {
+                self.pacer.pause();
+                match reading.slice(&mut self.buffer, self.pacer.piece_bytes())? {
                     Some(bytes) => return Ok(Some(bytes)),
                     None => self.current = None,
                 }
@@ -123,10 +130,9 @@ impl FileReader {
 
     /// Reads the next part of the file. Returns `None` at its end if the checksum is
     /// correct.
-    fn slice(&mut self, buffer: &mut Vec<u8>) -> Result<Option<u64>, EngineError> {
+    fn slice(&mut self, buffer: &mut Vec<u8>, bytes_max: u64) -> Result<Option<u64>, EngineError> {
         buffer.clear();
-        let limit = SLICE_BYTES as u64;
-        let read = (&self.file).take(limit).read_to_end(buffer);
+        let read = (&self.file).take(bytes_max).read_to_end(buffer);
         let read = read.map_err(|error| read_error(&self.path, error))? as u64;
         if read == 0 {
             return match self.hasher.digest128() == self.checksum {

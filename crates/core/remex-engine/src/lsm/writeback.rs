@@ -1,29 +1,23 @@
-//! Writes new tables and value files to the disk in small steps.
+//! Writes new tables to the disk in small steps.
 //!
 //! The storage library syncs a table only when it is complete. The sync then writes many megabytes
 //! at once, and the syncs of the Raft log on the same disk wait for up to 150 ms. So this module
-//! syncs a new table after each [`STEP_BYTES`]. On a disk that is slow even for a sync without data,
-//! small steps would only delay the flush, so the steps grow.
+//! syncs a new table in [`Steps`].
 
 use std::fs::{self, File};
-use std::io;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::sync::Arc;
+use std::time::Duration;
 
 use super::library::TableId;
+use crate::pacing::{Pacer, Steps};
 
-/// Number of bytes between two syncs. A disk with 100 MB/s writes them in 10 ms.
-const STEP_BYTES: u64 = 1 << 20;
+/// The tables are checked after rows of this size.
+const CHECK_BYTES: u64 = 256 << 10;
 
-/// A pause after each quarter of a step. On a busy machine, a request would otherwise wait for a whole time slice of this
+/// A pause at each check. On a busy machine, a request would otherwise wait for a whole time slice of this
 /// thread, at each switch between the threads that serve it.
 const PAUSE: Duration = Duration::from_micros(200);
-
-/// The time in which such a disk writes one step.
-const STEP_TIME: Duration = Duration::from_millis(10);
-
-/// Steps grow if a sync without data takes at least this long.
-const SLOW_SYNC: Duration = Duration::from_millis(50);
 
 /// Syncs the tables of one flush or one compaction.
 ///
@@ -41,15 +35,15 @@ pub(super) struct Writeback {
 
 impl Writeback {
     /// `first` is the number of the next table that the storage library creates.
-    pub(super) fn new(directory: &Path, first: TableId) -> Self {
+    pub(super) fn new(directory: &Path, first: TableId, pacer: &Arc<Pacer>) -> Self {
         let tables = directory.join("tables");
-        Self { tables, first, synced: Vec::new(), row_bytes: 0, steps: Steps::default() }
+        Self { tables, first, synced: Vec::new(), row_bytes: 0, steps: Steps::new(pacer) }
     }
 
     /// Counts a written row, and syncs the tables that have grown by one step.
     pub(super) fn add(&mut self, row_bytes: usize) {
         self.row_bytes += row_bytes as u64;
-        if self.row_bytes >= STEP_BYTES / 4 {
+        if self.row_bytes >= CHECK_BYTES {
             self.row_bytes = 0;
             std::thread::sleep(PAUSE);
             for path in self.grown_tables() {
@@ -82,51 +76,16 @@ impl Writeback {
     }
 }
 
-/// Adapts the number of bytes between two syncs to the disk.
-#[derive(Default)]
-pub(super) struct Steps {
-    /// Duration of a sync without data. It is measured after the first slow sync.
-    latency: Option<Duration>,
-}
-
-impl Steps {
-    /// Returns the size of a step. Writing it takes no longer than the latency of a slow disk.
-    pub(super) fn bytes(&self) -> u64 {
-        let latency = self.latency.filter(|latency| *latency >= SLOW_SYNC).unwrap_or(STEP_TIME);
-        let steps = u64::try_from(latency.as_millis() / STEP_TIME.as_millis()).unwrap_or(u64::MAX);
-        steps.saturating_mul(STEP_BYTES)
-    }
-
-    /// Ends a step.
-    pub(super) fn sync(&mut self, sync: impl Fn() -> io::Result<()>) -> io::Result<()> {
-        let timed = || {
-            let started = Instant::now();
-            sync().map(|()| started.elapsed())
-        };
-        if timed()? >= SLOW_SYNC && self.latency.is_none() {
-            self.latency = Some(timed()?);
-        }
-        Ok(())
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    #[test]
-    fn steps_grow_only_if_a_sync_without_data_is_slow() {
-        let step_mib = |latency_ms: Option<u64>| {
-            let latency = latency_ms.map(Duration::from_millis);
-            Steps { latency }.bytes() >> 20
-        };
-        assert_eq!([None, Some(0), Some(49), Some(200)].map(step_mib), [1, 1, 1, 20]);
-    }
+    const STEP_BYTES: u64 = 1 << 20;
 
     #[test]
     fn table_of_compaction_is_still_synced_after_flushes_created_later_tables() {
         let folder = tempfile::tempdir().unwrap();
-        let mut writeback = Writeback::new(folder.path(), 7);
+        let mut writeback = Writeback::new(folder.path(), 7, &Arc::default());
         fs::create_dir(&writeback.tables).unwrap();
         let resize = |table: TableId, bytes| {
             let path = folder.path().join(format!("tables/{table}"));

@@ -12,6 +12,7 @@
 //! at the end:   SHA-256 of all previous bytes
 //! ```
 
+use std::fs::File;
 use std::io;
 use std::path::PathBuf;
 
@@ -81,4 +82,16 @@ pub trait Unpacker: Send + Sync {
     fn unpack(&self, source: SnapshotSource, container: &mut dyn Container) -> io::Result<Outline>;
     /// Returns the directory for temporary files. Fails if the node cannot spare this much more disk space.
     fn scratch_dir(&self, bytes: u64) -> io::Result<PathBuf>;
+    /// Returns a number that changes while the creation of a snapshot makes progress.
+    fn progress(&self) -> u64 {
+        0
+    }
+    /// Returns a writer for a temporary file that does not delay the other work of the disk.
+    fn pace_writing(&self, file: File) -> Box<dyn io::Write> {
+        Box::new(file)
+    }
+    /// Returns a reader that is only as fast as the network can send the file without delaying writes.
+    fn pace_sending(&self, file: File) -> Box<dyn io::Read + Send> {
+        Box::new(file)
+    }
 }

@@ -118,6 +118,11 @@ impl<S: Signal> Hub<S> {
         self.watchers.load(Ordering::Relaxed)
     }
 
+    /// Returns whether a watcher gets the replaced records.
+    pub fn needs_previous(&self) -> bool {
+        self.watchers_with_previous.load(Ordering::Relaxed) > 0
+    }
+
     /// Number of watchers that read the stored history, because they started in the past or are too slow.
     pub fn slow_watchers(&self) -> usize {
         let live = lock(&self.live);
@@ -141,7 +146,7 @@ impl<S: Signal> Hub<S> {
         let after = Revision(first.revision.get() - 1);
         let through = last.revision;
         // The replaced records would fill the queue for nothing if no watcher wants them.
-        let keeps_previous = self.watchers_with_previous.load(Ordering::Relaxed) > 0;
+        let keeps_previous = self.needs_previous();
         let queued = |change: &Applied| Applied {
             key: change.key.clone(),
             record: change.record.clone(),
@@ -227,7 +232,14 @@ impl<S: Signal> Hub<S> {
         let bytes_max = self.options.buffer_bytes_max;
         // Such a revision would overflow every buffer. If the watchers can share one copy, it counts as half a buffer.
         // The list of ranges is empty because this copy has the changes of several watchers, and not those of certain ranges.
-        if bytes > bytes_max && lock(&self.large_revisions).share(&mut changes, bytes, &[]) {
+        if bytes > bytes_max
+            && lock(&self.large_revisions).share(
+                &mut changes,
+                bytes,
+                &[],
+                self.options.large_bytes_max,
+            )
+        {
             return Delivery { changes, bytes: bytes_max / 2, is_large: true };
         }
         Delivery { changes, bytes, is_large: false }

@@ -117,7 +117,7 @@ pub(super) fn overwrite(
         if record.is_none() && previous.is_none() {
             continue;
         }
-        tables.count_change(key.bytes(), previous.as_ref(), record.as_ref());
+        tables.count_change(key.bytes(), previous.as_ref(), 0, record.as_ref());
         let version = record.clone().map_or(Version::Deleted(revision), Version::Put);
         layers.overwrite(key.bytes(), previous.clone(), version);
         let (record, previous) = (record.map(Into::into), previous.map(Into::into));

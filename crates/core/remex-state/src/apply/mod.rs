@@ -201,6 +201,12 @@ impl<E: Engine> State<E> {
         Ok(applied)
     }
 
+    /// Sets whether the results and the changes of later puts must contain the replaced record, which is the default. Otherwise
+    /// they lack a record whose large value would cost a read of the disk. The state and its history are the same either way.
+    pub fn set_needs_previous(&mut self, needs_previous: bool) {
+        self.layers.needs_previous = needs_previous;
+    }
+
     /// Applies a committed entry with an encoded [`MembershipChange`]. Modifies only memory.
     ///
     /// # Errors
@@ -292,7 +298,9 @@ impl<E: Engine> State<E> {
             let decoded = decoded.map_err(undecodable)?;
             // Each put reads the record that it replaces. After a prefetch, these reads wait for memory and disk together.
             let touches = decoded.iter().flat_map(|command| command.proposal.op.footprint());
-            self.layers.lower.prefetch(touches.filter_map(put_key));
+            let needs_values = self.layers.needs_previous
+                || !decoded.iter().all(|it| is_unconditional(&it.proposal.op));
+            self.layers.lower.prefetch(touches.filter_map(put_key), needs_values);
             for (encoded, command) in chunk.iter().zip(decoded) {
                 self.apply_proposal(encoded.id, command, entry)?;
             }
@@ -343,6 +351,11 @@ fn decode(encoded: &EncodedProposal) -> Result<DecodedProposal, DecodeError> {
     let (origin, request) = Origin::split(encoded.command.clone())?;
     let proposal = Proposal { origin, ..Proposal::decode(request.clone())? };
     Ok(DecodedProposal { proposal, request })
+}
+
+/// Returns whether an operation writes its keys without examining them.
+fn is_unconditional(op: &Op) -> bool {
+    matches!(op, Op::Writes { conditions, .. } if conditions.is_empty())
 }
 
 /// Returns the key of a touch that is a put.

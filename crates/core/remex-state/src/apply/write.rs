@@ -257,7 +257,8 @@ impl<'a, E: Engine> RevisionWriter<'a, E> {
             })?;
         let StoredRecord { create_revision, version, .. } = record;
         self.add_change(key, &effect, Some(record));
-        Ok(WriteResult::Put { create_revision, version, previous: self.returned(effect.previous) })
+        let previous = effect.previous.filter(|_| effect.unread_bytes == 0);
+        Ok(WriteResult::Put { create_revision, version, previous: self.returned(previous) })
     }
 
     /// Repeats a change of another store, with the creation and the version that the key has there.
@@ -317,9 +318,10 @@ impl<'a, E: Engine> RevisionWriter<'a, E> {
     fn add_change(&mut self, key: Key, effect: &Effect, record: Option<StoredRecord>) {
         let previous = effect.previous.as_ref();
         self.extend_history(key.bytes(), effect);
-        self.state.tables.count_change(key.bytes(), previous, record.as_ref());
+        self.state.tables.count_change(key.bytes(), previous, effect.unread_bytes, record.as_ref());
         self.note_detached(previous, record.as_ref().map_or(0, |it| it.lease));
         let is_expired = self.is_expiry && record.is_none();
+        let previous = previous.filter(|_| effect.unread_bytes == 0);
         let (record, previous) = (record.map(Into::into), previous.cloned().map(Into::into));
         self.changes.push(Change { revision: self.revision, key, record, previous, is_expired });
     }
@@ -355,7 +357,7 @@ impl<'a, E: Engine> RevisionWriter<'a, E> {
             .previous
             .as_ref()
             .map_or(0, |previous| HISTORY_ROW_BYTES + key.len() + previous.value.bytes.len());
-        let bytes = CHANGE_ROW_BYTES + key.len() + superseded;
+        let bytes = CHANGE_ROW_BYTES + key.len() + superseded + effect.unread_bytes;
         self.state.tables.extend_history(key, bytes);
     }
 }

@@ -18,6 +18,7 @@ use bytes::{Bytes, BytesMut};
 use remex_engine::{Gaps, range_through, row_cost};
 use remex_model::Revision;
 
+use super::lazy_record::PartialRecord;
 use super::record::StoredRecord;
 use crate::error::Fatal;
 
@@ -76,6 +77,8 @@ pub(crate) struct Chain {
     /// The record of the key before its first change in this buffer. `None` if the key did not
     /// exist.
     pub(crate) base: Option<StoredRecord>,
+    /// Whether `base` lacks its large value, which only the engine has.
+    pub(crate) is_base_unread: bool,
     /// All versions of the key in this buffer, except the newest one.
     earlier: Vec<Version>,
     pub(crate) latest: Version,
@@ -95,7 +98,9 @@ impl Chain {
         match (version, &self.base) {
             (Some(Version::Put(record)), _) => Lookup::Record(record),
             (Some(Version::Deleted(_)), _) => Lookup::Absent,
-            (None, Some(base)) if revision.is_some_and(|at| base.mod_revision <= at) => {
+            (None, Some(base))
+                if !self.is_base_unread && revision.is_some_and(|at| base.mod_revision <= at) =>
+            {
                 Lookup::Record(base)
             }
             // The buffer does not contain the record at this revision. An earlier buffer or the
@@ -187,6 +192,8 @@ pub(crate) struct Stamp {
 pub(crate) struct Effect {
     /// The previous record of the key.
     pub(crate) previous: Option<StoredRecord>,
+    /// See [`PartialRecord::unread_bytes`].
+    pub(crate) unread_bytes: usize,
     /// Whether an earlier write of the same command has changed this key too.
     pub(crate) is_repeated: bool,
 }
@@ -271,6 +278,7 @@ pub(crate) struct Buffer {
     positions: BTreeMap<ChainKey, usize>,
     chains: Vec<Chain>,
     bases: ValueArena,
+    pub(crate) has_unread_bases: bool,
     /// Ranges without an existing key in this buffer and the layers below it, each with the
     /// revision from which on this holds.
     pub(crate) gaps: Gaps<Revision>,
@@ -334,15 +342,19 @@ impl Buffer {
     pub(crate) fn write(
         &mut self,
         key: Bytes,
-        below: impl FnOnce(&Bytes, &mut ValueArena) -> Result<Option<StoredRecord>, Fatal>,
+        below: impl FnOnce(&Bytes, &mut ValueArena) -> Result<Option<PartialRecord>, Fatal>,
         make: impl FnOnce(Option<&StoredRecord>) -> Option<Version>,
     ) -> Result<Option<Effect>, Fatal> {
         let line_key = key.clone();
         let entry = self.positions.entry(ChainKey::new(key));
         let previous = match &entry {
-            Entry::Occupied(entry) => self.chains[*entry.get()].latest.record().cloned(),
+            Entry::Occupied(entry) => {
+                self.chains[*entry.get()].latest.record().cloned().map(Into::into)
+            }
             Entry::Vacant(entry) => below(&entry.key().bytes, &mut self.bases)?,
         };
+        let unread_bytes = previous.as_ref().map_or(0, PartialRecord::unread_bytes);
+        let previous = previous.map(|it| it.record);
         let Some(latest) = make(previous.as_ref()) else { return Ok(None) };
         let revision = latest.revision();
         let kind = if latest.record().is_some() { ChangeKind::Put } else { ChangeKind::Deleted };
@@ -360,7 +372,9 @@ impl Buffer {
                 self.bytes += CHAIN_BYTES + base.as_ref().map_or(0, |base| base.value.bytes.len());
                 self.deletes += usize::from(kind == ChangeKind::Deleted);
                 entry.insert(self.chains.len());
-                self.chains.push(Chain { base, earlier: Vec::new(), latest });
+                let is_base_unread = unread_bytes > 0;
+                self.has_unread_bases |= is_base_unread;
+                self.chains.push(Chain { base, is_base_unread, earlier: Vec::new(), latest });
                 false
             }
         };
@@ -379,7 +393,7 @@ impl Buffer {
             self.overwrites += usize::from(kind == ChangeKind::Put && previous.is_some());
             self.bytes += LINE_BYTES;
         }
-        Ok(Some(Effect { previous, is_repeated }))
+        Ok(Some(Effect { previous, unread_bytes, is_repeated }))
     }
 
     /// Replaces all versions of a key, without a line in the change log. The store must have dropped its history.
@@ -402,7 +416,12 @@ impl Buffer {
                 let base = previous.map(StoredRecord::into_owned);
                 self.bytes += CHAIN_BYTES + base.as_ref().map_or(0, |base| base.value.bytes.len());
                 entry.insert(self.chains.len());
-                self.chains.push(Chain { base, earlier: Vec::new(), latest });
+                self.chains.push(Chain {
+                    base,
+                    is_base_unread: false,
+                    earlier: Vec::new(),
+                    latest,
+                });
             }
         }
     }

@@ -23,6 +23,13 @@ pub(crate) struct PartialRecord {
     pub(crate) value_bytes: usize,
 }
 
+impl PartialRecord {
+    /// Returns the length of the value if the record lacks it, and otherwise 0.
+    pub(crate) fn unread_bytes(&self) -> usize {
+        self.value_bytes - self.record.value.bytes.len()
+    }
+}
+
 impl From<StoredRecord> for PartialRecord {
     fn from(record: StoredRecord) -> Self {
         Self { value_bytes: record.value.bytes.len(), record }

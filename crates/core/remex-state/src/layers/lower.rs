@@ -9,7 +9,7 @@ use remex_engine::{Direction, Engine};
 use remex_model::Revision;
 
 use super::buffer::{Buffer, Lookup};
-use super::lazy_record::LazyRecord;
+use super::lazy_record::{LazyRecord, PartialRecord};
 use super::record::StoredRecord;
 use super::record_cache::RecordCache;
 use super::rows;
@@ -61,34 +61,42 @@ impl<E: Engine> LowerLayers<E> {
 
     /// Returns the newest record of a key as a copy, which does not keep log entries in memory.
     pub(crate) fn base(&self, key: &Bytes) -> Result<Option<StoredRecord>, Fatal> {
-        self.base_with(key, Bytes::copy_from_slice)
+        Ok(self.base_with(key, true, Bytes::copy_from_slice)?.map(|base| base.record))
     }
 
-    /// Like [`Self::base`]. `copy` copies a value out of the record cache.
+    /// Like [`Self::base`]. `copy` copies a value out of the record cache. Without `needs_value`, a large value in
+    /// the engine stays unread.
     pub(crate) fn base_with(
         &self,
         key: &Bytes,
+        needs_value: bool,
         copy: impl FnOnce(&[u8]) -> Bytes,
-    ) -> Result<Option<StoredRecord>, Fatal> {
+    ) -> Result<Option<PartialRecord>, Fatal> {
         if let Some(record) = self.record_cache.get(key, copy) {
-            return Ok(Some(record));
+            return Ok(Some(record.into()));
         }
         match self.look_up_frozen(key, None) {
-            Lookup::Record(record) => Ok(Some(record.clone().into_owned())),
+            Lookup::Record(record) => Ok(Some(record.clone().into_owned().into())),
             Lookup::Absent => Ok(None),
-            Lookup::Unknown => read_stored(&*self.engine, key, None),
+            Lookup::Unknown if needs_value => {
+                Ok(read_stored(&*self.engine, key, None)?.map(Into::into))
+            }
+            Lookup::Unknown => {
+                find_stored(&*self.engine, key, None)?.map(|it| it.read(false)).transpose()
+            }
         }
     }
 
     /// Prepares the reads of the newest records of these keys, so that they wait for memory and disk at the same time.
-    pub(crate) fn prefetch<'a>(&self, keys: impl Iterator<Item = &'a [u8]>) {
+    pub(crate) fn prefetch<'a>(&self, keys: impl Iterator<Item = &'a [u8]>, needs_values: bool) {
         let missing = self.record_cache.prefetch(keys);
         if missing.len() > 1 {
-            self.engine.read_ahead(&mut missing.into_iter().map(|key| {
+            let mut row_keys = missing.into_iter().map(|key| {
                 let mut row_key = Vec::new();
                 rows::current_key(key, &mut row_key);
                 row_key
-            }));
+            });
+            self.engine.read_ahead(&mut row_keys, needs_values);
         }
     }
 

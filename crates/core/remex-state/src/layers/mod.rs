@@ -52,6 +52,8 @@ pub(crate) struct Layers<E> {
     pub(crate) buffer_bytes_max: usize,
     pub(crate) spare: SpareBuffer,
     pub(crate) written_bytes: u64,
+    /// See [`crate::State::set_needs_previous`].
+    pub(crate) needs_previous: bool,
 }
 
 impl<E: Engine> Layers<E> {
@@ -73,6 +75,7 @@ impl<E: Engine> Layers<E> {
             buffer_bytes_max,
             spare: SpareBuffer::default(),
             written_bytes: 0,
+            needs_previous: true,
         }
     }
 
@@ -88,6 +91,10 @@ impl<E: Engine> Layers<E> {
     /// Returns whether the buffers contain all changes after a revision, and so all records that
     /// these changes have replaced.
     fn buffers_changes_after(&self, revision: Revision) -> bool {
+        // The flush of the frozen buffer may already have moved its unread bases to the history.
+        if self.lower.frozen.as_ref().is_some_and(|frozen| frozen.has_unread_bases) {
+            return false;
+        }
         let buffers = self.buffers().rev();
         buffers.flat_map(|it| &it.log).next().is_some_and(|it| it.revision <= revision.next())
     }
@@ -202,8 +209,8 @@ impl<E: Engine> Layers<E> {
         make: impl FnOnce(Option<&StoredRecord>) -> StoredRecord,
     ) -> Result<(Effect, StoredRecord), Fatal> {
         let below = |key: &Bytes, bases: &mut ValueArena| match fetched.remove(key) {
-            Some(record) => Ok(record),
-            None => self.lower.base_with(key, |value| bases.copy(value)),
+            Some(record) => Ok(record.map(Into::into)),
+            None => self.lower.base_with(key, self.needs_previous, |value| bases.copy(value)),
         };
         let mut written = None;
         let effect = self.active.write(key.clone(), below, |previous| {
@@ -226,9 +233,9 @@ impl<E: Engine> Layers<E> {
         through: Revision,
     ) -> Result<Option<Effect>, Fatal> {
         let below = |key: &Bytes, _: &mut ValueArena| match (stored, fetched.remove(key)) {
-            (Some(record), _) => Ok(Some(record.into_owned())),
-            (None, Some(record)) => Ok(record),
-            (None, None) => self.lower.base(key),
+            (Some(record), _) => Ok(Some(record.into_owned().into())),
+            (None, Some(record)) => Ok(record.map(Into::into)),
+            (None, None) => Ok(self.lower.base(key)?.map(Into::into)),
         };
         let effect = self.active.write(key.clone(), below, |previous| {
             previous.filter(|it| it.mod_revision <= through).map(|_| Version::Deleted(revision))

@@ -51,12 +51,32 @@ impl<'a> RecordSink<'a> {
         key: &[u8],
         record: &StoredRecord,
     ) -> Result<(), EngineError> {
-        if self.is_large(&record.value.bytes) {
-            rows::current_key(key, &mut self.encoded);
-            if self.rows.share(row_key, &self.encoded, record.mod_revision.get())? {
-                return Ok(());
-            }
+        if self.is_large(&record.value.bytes) && self.share(row_key, key, record)? {
+            return Ok(());
         }
         self.put_replaced(row_key, record)
+    }
+
+    /// Like [`Self::put_again`], for a record that lacks its large value.
+    pub(crate) fn put_unread(
+        &mut self,
+        row_key: &[u8],
+        key: &[u8],
+        record: &StoredRecord,
+    ) -> Result<(), EngineError> {
+        if self.share(row_key, key, record)? {
+            return Ok(());
+        }
+        Err(EngineError::Corrupt(format!("a value of revision {} is missing", record.mod_revision)))
+    }
+
+    fn share(
+        &mut self,
+        row_key: &[u8],
+        key: &[u8],
+        record: &StoredRecord,
+    ) -> Result<bool, EngineError> {
+        rows::current_key(key, &mut self.encoded);
+        self.rows.share(row_key, &self.encoded, record.mod_revision.get())
     }
 }

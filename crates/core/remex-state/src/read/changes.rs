@@ -29,7 +29,7 @@ pub struct Change {
     pub key: Key,
     /// The new record, or `None` if the key was deleted.
     pub record: Option<Record>,
-    /// The record of the key in the revision before, or `None` if the key did not exist.
+    /// The record of the key in the revision before, or `None` if the key did not exist. See also [`State::set_needs_previous`].
     pub previous: Option<Record>,
     /// Whether the key was deleted because the time of its lease had passed.
     pub is_expired: bool,

@@ -26,6 +26,7 @@ pub(crate) mod forgotten;
 pub(crate) mod history;
 pub(crate) mod lease;
 pub(crate) mod lease_keys;
+mod lease_pace;
 pub(crate) mod leases;
 pub(crate) mod maintenance;
 pub(crate) mod meta;
@@ -65,7 +66,7 @@ use self::settings::StoredSettings;
 use self::space::Space;
 use self::stamps::{STAMP_ROW_BYTES, Stamps};
 use self::timeline::Timeline;
-use self::usage::Usage;
+use self::usage::{Amount, Usage};
 use crate::error::Fatal;
 use crate::layers::buffer::{Buffer, ChangeKind, ChangeLine};
 use crate::layers::record::StoredRecord;
@@ -162,10 +163,12 @@ impl Tables {
 
     /// Adds the change of a key at the revision of the store to the state hash, the usage and the index of counts. `old` is
     /// `None` if the key is created, and `new` if it is deleted.
+    /// `unread_bytes` is the length of a value that `old` lacks.
     pub(crate) fn count_change(
         &mut self,
         key: &Bytes,
         old: Option<&StoredRecord>,
+        unread_bytes: usize,
         new: Option<&StoredRecord>,
     ) {
         match new {
@@ -179,8 +182,10 @@ impl Tables {
             // The limits cannot show that the store has had such a value, because they can fall, and differ between nodes.
             self.meta.has_huge_values = true;
         }
-        self.usage.replace(key, old, new);
-        self.space.replace(key, old, new);
+        let mut freed = Amount::of(key, old);
+        freed.bytes += unread_bytes as u64;
+        self.usage.replace(key, old.map(|old| old.owner), freed, new);
+        self.space.replace(key, freed, new);
         // Most writes replace a value, which changes no count.
         if old.is_some() != new.is_some() {
             let index = self.count_index.get_mut().unwrap_or_else(PoisonError::into_inner);

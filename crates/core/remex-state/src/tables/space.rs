@@ -37,14 +37,9 @@ impl Space {
     }
 
     /// Counts the change of a key.
-    pub(super) fn replace(
-        &mut self,
-        key: &[u8],
-        old: Option<&StoredRecord>,
-        new: Option<&StoredRecord>,
-    ) {
+    pub(super) fn replace(&mut self, key: &[u8], freed: Amount, new: Option<&StoredRecord>) {
         if let Some(total) = &mut self.total {
-            *total = total.without(Amount::of(key, old)).plus(Amount::of(key, new));
+            *total = total.without(freed).plus(Amount::of(key, new));
         }
     }
 

@@ -116,6 +116,7 @@ impl Unwritten {
             for (record, superseded) in chain.superseded().filter(|(_, by)| *by > oldest) {
                 rows::history_key(name, superseded, &mut key);
                 match chain.base.as_ref().is_some_and(|base| std::ptr::eq(base, record)) {
+                    true if chain.is_base_unread => sink.put_unread(&key, name, record)?,
                     true => sink.put_again(&key, name, record)?,
                     false => sink.put_replaced(&key, record)?,
                 }

@@ -157,8 +157,11 @@ impl<E: Engine> Run<'_, E> {
         };
         self.log.push(Entry::Batch(term, payload.clone()));
         let index = self.twin.applied().next();
+        let needs_previous = index.get().is_multiple_of(2);
+        self.state().set_needs_previous(needs_previous);
         let applied = self.state().apply(index, term, payload.clone()).unwrap();
-        self.twin.apply(index, term, payload).unwrap();
+        let complete = self.twin.apply(index, term, payload).unwrap();
+        let applied = if needs_previous { applied } else { complete };
         let outcomes: Vec<Outcome> =
             applied.receipts.into_iter().map(|(_, it)| it.into_outcome()).collect();
         assert_eq!(outcomes, expected, "outcomes of {commands:?}");

@@ -279,3 +279,29 @@ fn missing_or_damaged_heads_change_no_result_and_are_built_again() {
         assert_eq!(store.files("heads").len(), store.files("values").len());
     }
 }
+
+#[test]
+fn put_reads_no_replaced_value_unless_it_is_needed() {
+    let stores = [Store::new(), Store::new()];
+    let [mut reading, mut state] = stores.each_ref().map(|it| crate::history::open(&it.engine()));
+    let before = state.revision();
+    let overwrite = |state: &mut State<LsmEngine>| {
+        count_values(|| apply_at(state, 4, (2..12).map(|number| put(number, 10)))).1
+    };
+    state.set_needs_previous(false);
+    assert!(overwrite(&mut reading) >= 10);
+    assert_eq!(overwrite(&mut state), 0);
+
+    let past = |state: &State<LsmEngine>| {
+        let mut list = List { keys_only: false, ..all_keys() };
+        list.options.at = Some(before);
+        let changes = state.changes_within(&[KeyRange::all()], before, 100, true).unwrap();
+        (state.list(&list).unwrap().items, changes, state.hash(), state.history_bytes())
+    };
+    assert!(past(&state) == past(&reading), "before the flush");
+    let frozen = state.freeze().unwrap();
+    frozen.write().unwrap();
+    assert!(past(&state) == past(&reading), "during the flush");
+    drop(state.finish_flush(frozen));
+    assert!(past(&state) == past(&reading), "after the flush");
+}

@@ -6,10 +6,12 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
+use remex_engine::Pacer;
 use remex_input::lookup;
 use remex_model::backup::{BackupAdmin, Destination};
 use tokio::sync::Semaphore;
 
+use super::directory::DirectoryStorage;
 use crate::backup::{self, OpenObjectStorage, Storage, upload};
 use crate::disk::data_directory::Directory;
 use crate::unpoisoned::lock;
@@ -26,6 +28,7 @@ const TEST_PAUSES: (Duration, Duration) = (Duration::from_secs(600), Duration::f
 pub(crate) struct BackupAccess {
     pub(crate) open_objects: OnceLock<OpenObjectStorage>,
     directory: Arc<Directory>,
+    pacer: Arc<Pacer>,
     threads: Arc<Semaphore>,
     /// The destination of the schedule with the error of its last test on this node.
     pub(crate) failed_test: Mutex<Option<(Destination, String)>>,
@@ -38,6 +41,7 @@ pub(super) struct Place {
     open_objects: OpenObjectStorage,
     /// The directories of the node's own files.
     data_dirs: Vec<PathBuf>,
+    pacer: Arc<Pacer>,
 }
 
 impl Place {
@@ -53,6 +57,8 @@ impl Place {
                     return Err(io::Error::other(text));
                 }
             }
+            let path = PathBuf::from(self.to.as_str());
+            return Ok(Box::new(DirectoryStorage { path, pacer: Arc::clone(&self.pacer) }));
         }
         backup::open(&self.to, self.open_objects)
     }
@@ -103,9 +109,15 @@ fn without_object_storage(_bucket: &str, _prefix: &str) -> io::Result<Box<dyn St
 }
 
 impl BackupAccess {
-    pub(super) fn new(directory: Arc<Directory>) -> Self {
+    pub(super) fn new(directory: Arc<Directory>, pacer: Arc<Pacer>) -> Self {
         let threads = Arc::new(Semaphore::new(THREADS_MAX));
-        Self { open_objects: OnceLock::new(), directory, threads, failed_test: Mutex::default() }
+        Self {
+            open_objects: OnceLock::new(),
+            directory,
+            pacer,
+            threads,
+            failed_test: Mutex::default(),
+        }
     }
 
     pub(super) fn place(&self, to: &Destination) -> Place {
@@ -115,6 +127,7 @@ impl BackupAccess {
         let data_dirs = directory.disks().into_iter().chain(others).collect();
         Place {
             to: to.clone(),
+            pacer: Arc::clone(&self.pacer),
             open_objects: open_objects.unwrap_or(without_object_storage),
             data_dirs,
         }

@@ -61,7 +61,10 @@ pub type OpenObjectStorage = fn(&str, &str) -> io::Result<Box<dyn Storage>>;
 pub fn open(to: &Destination, open_objects: OpenObjectStorage) -> io::Result<Box<dyn Storage>> {
     match to.as_s3() {
         Some((bucket, prefix)) => open_objects(bucket, prefix),
-        None => Ok(Box::new(DirectoryStorage(PathBuf::from(to.as_str())))),
+        None => Ok(Box::new(DirectoryStorage {
+            path: PathBuf::from(to.as_str()),
+            pacer: Default::default(),
+        })),
     }
 }
 

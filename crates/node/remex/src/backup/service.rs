@@ -35,7 +35,10 @@ impl BackupService {
             local: Arc::clone(&node.local),
             requests: Arc::clone(&node.requests),
             status: Arc::clone(&node.status),
-            access: BackupAccess::new(Arc::clone(&node.directory)),
+            access: BackupAccess::new(
+                Arc::clone(&node.directory),
+                Arc::clone(&node.snapshot_dir.pacer),
+            ),
             requested: Notify::new(),
         }
     }

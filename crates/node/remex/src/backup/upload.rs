@@ -112,7 +112,8 @@ mod tests {
     #[test]
     fn cluster_deletes_only_its_own_older_files() {
         let folder = tempfile::tempdir().unwrap();
-        let storage = DirectoryStorage(folder.path().to_owned());
+        let storage =
+            DirectoryStorage { path: folder.path().to_owned(), pacer: Default::default() };
         let mut kept = [(1, 9), (1, 10), (1, 11), (2, 1)].map(|it| file(it.0, it.1).name).to_vec();
         kept.extend([partial_name(&file(2, 2).name), "notes.snapshot".to_owned()]);
         let deleted = [file(1, 1).name, file(1, 2).name, partial_name(&file(1, 3).name)];
@@ -130,7 +131,10 @@ mod tests {
     #[test]
     fn cancelled_short_and_damaged_uploads_leave_no_file() {
         let folder = tempfile::tempdir().unwrap();
-        let (storage, file) = (DirectoryStorage(folder.path().join("new")), file(1, 1));
+        let (storage, file) = (
+            DirectoryStorage { path: folder.path().join("new"), pacer: Default::default() },
+            file(1, 1),
+        );
         let (yes, no) = (AtomicBool::new(true), AtomicBool::new(false));
         store(&storage, &file, &b"abc"[..], &yes).unwrap_err();
         store(&storage, &file, &b"ab"[..], &no).unwrap_err();

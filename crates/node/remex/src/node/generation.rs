@@ -11,6 +11,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use remex_consensus::Leadership;
+use remex_input::resource::Exhausted;
 use remex_log::{FileDisk, Log};
 use remex_model::Index;
 use remex_replica::{Replica, Settings, Step, StorageJob};
@@ -29,7 +30,7 @@ use crate::peers::cluster::Cluster;
 use crate::peers::connections;
 use crate::replica::background::BackgroundThreads;
 use crate::replica::compactor::Compactor;
-use crate::replica::driver::{Driver, LogRunner, OutputHandler};
+use crate::replica::driver::{BusySignal, Driver, LogRunner, OutputHandler};
 use crate::replica::forward_timeout::ForwardTimeout;
 use crate::replica::handle::ReplicaHandle;
 use crate::replica::indexer::Indexer;
@@ -164,6 +165,7 @@ impl Generation {
         let mut driver = Driver {
             outputs: OutputHandler { recoverable: commit, replayed: commit, ..outputs },
             replica: Replica::new(parts.core, engine, state, settings, Duration::ZERO),
+            _busy_signal: BusySignal::start(&cluster, config.heartbeat_ms).map_err(thread_error)?,
             started,
             inbox: Arc::clone(&inbox),
         };
@@ -269,7 +271,13 @@ fn output_handler(
         rules: Arc::clone(&requests.rules),
         clock: Arc::clone(&requests.clock),
         inbox: Arc::clone(inbox),
-        log: LogRunner::new(log, Arc::clone(inbox), Arc::clone(measurements), Arc::clone(status)),
+        log: LogRunner::new(
+            log,
+            Arc::clone(inbox),
+            Arc::clone(measurements),
+            Arc::clone(status),
+            Arc::clone(&node_context.snapshot_dir.pacer),
+        ),
         applied_file: AppliedFile::new(Arc::clone(directory), cluster.id),
         recoverable: Index(0),
         replayed: Index(0),
@@ -280,8 +288,9 @@ fn output_handler(
         measurements: Arc::clone(measurements),
         leadership: Leadership::default(),
         last_leader: None,
-        drops_history: false,
+        has_logged_full_disk: false,
         frames: BTreeMap::new(),
+        turn_started: Instant::now(),
     }
 }
 
@@ -311,7 +320,9 @@ fn tasks(
 }
 
 fn thread_error(error: std::io::Error) -> OpenError {
-    OpenError::Config(format!("cannot start a thread: {error}"))
+    // The runtime of a thread also needs file descriptors.
+    let exhausted = Exhausted::of(&error).unwrap_or(Exhausted::Threads);
+    OpenError::Config(format!("cannot start a thread: {error}: {exhausted}"))
 }
 
 fn replica_settings(config: &Config, sizes: &StorageSizes, cluster: &Cluster) -> Settings {
@@ -350,6 +361,9 @@ async fn save_peer_marks(node_context: Arc<NodeContext>, cluster: Arc<Cluster>) 
     loop {
         let known =
             PeerMarks { membership: node_context.status.membership(), marks: cluster.marks() };
+        let revisions =
+            (node_context.status.revision(), node_context.requests.rules.get().revision);
+        saved.note_revisions(revisions, node_context.status.read(|values| values.applied));
         if saved.is_due(&known) {
             let directory = Arc::clone(&node_context.directory);
             let saving = tokio::task::spawn_blocking(move || {

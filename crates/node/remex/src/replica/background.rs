@@ -1,5 +1,5 @@
 //! Background threads of a node: one writes the state to the storage engine, one compacts the engine, one
-//! verifies the engine's checksums, and one completes the index of counts.
+//! prepares log segments, one verifies the engine's checksums, and one completes the index of counts.
 //!
 //! The checksum thread reads all engine files again, to find damage on the disk. Client requests do not wait
 //! for the background threads, unless compaction or flushes fall far behind the writes.
@@ -30,7 +30,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// Pause of the compaction while there is nothing to do, or while the disk is full. A flush ends it.
 const IDLE_PAUSE: Duration = Duration::from_secs(1);
 
-/// Number of blocks of about 1 MiB whose checksums are verified in one step. This limits the check to about
+/// Number of blocks of up to 1 MiB whose checksums are verified in one step. This limits the check to about
 /// 150 MiB per second.
 const SCRUB_SLICES: usize = 8;
 
@@ -87,10 +87,17 @@ impl BackgroundThreads {
             }
             pause_after(compactor.step())
         })?;
+        let storage = Arc::new(storage);
+        let segments = background.start_segment_maker(Arc::clone(&storage), inbox)?;
         let (jobs, received) = mpsc::channel::<StorageJob<NodeStorage>>();
         let results = Arc::clone(inbox);
         background.spawn("remex-flush", None, inbox, move || {
             while let Ok(job) = received.recv() {
+                if matches!(job, StorageJob::MakeSegment(_)) {
+                    // If that thread has failed, it has already sent its error to the inbox of the driver.
+                    drop(segments.send(job));
+                    continue;
+                }
                 let is_flush = matches!(job, StorageJob::Flush { .. });
                 if let Some(done) = job.run(&storage)? {
                     results.push_urgent(Input::StorageDone(done));
@@ -107,6 +114,25 @@ impl BackgroundThreads {
             verify_checksums(&scrubbed, &mut scrub)
         })?;
         Ok((background, jobs, rewrites))
+    }
+
+    /// Starts the thread that prepares log segments. On a slow disk, that takes longer than a flush can wait.
+    fn start_segment_maker(
+        &mut self,
+        storage: Arc<NodeStorage>,
+        inbox: &Arc<DriverInbox>,
+    ) -> std::io::Result<mpsc::Sender<StorageJob<NodeStorage>>> {
+        let (jobs, received) = mpsc::channel::<StorageJob<NodeStorage>>();
+        let results = Arc::clone(inbox);
+        self.spawn("remex-segment", None, inbox, move || {
+            while let Ok(job) = received.recv() {
+                if let Some(done) = job.run(&storage)? {
+                    results.push_urgent(Input::StorageDone(done));
+                }
+            }
+            Ok(PAUSE)
+        })?;
+        Ok(jobs)
     }
 
     /// Starts the thread for the index of counts. It keeps the normal priority, because writes wait for its lock on the state.

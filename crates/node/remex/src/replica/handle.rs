@@ -14,11 +14,12 @@ use remex_model::{
 };
 use remex_ops::history::retention_hint;
 use remex_replica::watch::HistoryPage;
-use remex_replica::{Ending, SharedState};
+use remex_replica::{Ending, SharedState, Shortage, Space};
 use remex_state::ReadError;
 use tokio::sync::{Semaphore, oneshot};
 
 use crate::config::timeouts::millis;
+use crate::disk::incidents::resource;
 use crate::peers::cluster::Cluster;
 use crate::replica::background::Rewrites;
 use crate::replica::forward_timeout::ForwardTimeout;
@@ -106,7 +107,7 @@ impl RequestFailure {
 impl ReplicaHandle {
     /// Returns the permits for the threads of a new replica.
     pub(crate) fn new_read_threads() -> Arc<Semaphore> {
-        Arc::new(Semaphore::new(READ_THREADS_MAX))
+        Arc::new(Semaphore::new(remex_input::memory::scale(READ_THREADS_MAX).max(2)))
     }
 
     /// Returns whether the replica has not applied any entry of a leader yet. An initial member creates its empty state by
@@ -191,7 +192,7 @@ impl ReplicaHandle {
         let state = read(&self.state);
         let identity = self.clock.authorize(state.rules(), &context.caller, Need::User)?;
         let owner = (!identity.is_unrestricted).then_some(identity.user_id);
-        let page = state.read_leases(leases, owner, self.started.elapsed());
+        let page = state.read_leases(leases, owner, self.started.elapsed(), self.clock.now());
         let page = self.check_running(page.map_err(ReadError::Fatal))?;
         for lease in &page.leases {
             let mut owner = state.lease_owner(lease.id).unwrap_or_default();
@@ -219,23 +220,37 @@ impl ReplicaHandle {
         self.clock.authorize(read(&self.state).rules(), &context.caller, need).map(drop)
     }
 
-    /// Returns the error for a put that finds no disk space.
+    /// Returns the error for a put that finds no disk space, and remembers the refusal.
     pub(crate) fn no_space(&self) -> Error {
-        let snapshot = self.cluster.status.values();
-        let detail = if snapshot.disk.full {
-            format!(
-                "only {} bytes are free on this node's disk: puts are refused until {} more are free",
-                snapshot.disk.free_bytes, snapshot.missing_bytes
-            )
-        } else {
+        let status = &self.cluster.status;
+        let Space { disk, shortage, missing_bytes, .. } = status.read(|values| values.space);
+        let free = format!("only {} bytes are free on this node's disk", disk.free_bytes);
+        let mut remedy = "delete keys, or free space on the disk";
+        let detail = if self.follows() && !disk.full {
             "the leader's disk is full: puts are refused".to_owned()
+        } else {
+            status.note_refused_put();
+            match shortage {
+                Shortage::Bytes if disk.full => {
+                    format!("{free}: puts are refused until {missing_bytes} more are free")
+                }
+                Shortage::Bytes => {
+                    format!("{free}, which is too little for this put and the reserve")
+                }
+                Shortage::Inodes | Shortage::Quota => {
+                    remedy = resource(shortage).remedy();
+                    format!("{} on this node: puts are refused", resource(shortage).cause())
+                }
+            }
         };
         Error::new(ErrorCode::NoSpace, detail)
-            .hint(
-                "delete keys, or free space on the disk: puts are then accepted again without a \
-                restart",
-            )
+            .hint(format!("{remedy}: puts are then accepted again without a restart"))
             .retry_after(1000)
+    }
+
+    /// Returns whether another node is the leader.
+    fn follows(&self) -> bool {
+        self.cluster.status.leader().is_some_and(|it| it != self.cluster.local_member.id)
     }
 
     /// Lists a page of keys.
@@ -302,6 +317,11 @@ impl ReplicaHandle {
     ) -> Result<T, RequestFailure> {
         let answering = tokio::time::timeout_at((context.deadline + GRACE).into(), replied);
         let (cluster, forward_timeout) = (&self.cluster, self.forward_timeout);
+        // The leader measures its commits instead, because it may have no clients of its own.
+        let is_forwarded_write =
+            effect == Effect::Unknown && cluster.status.leader() != Some(cluster.local_member.id);
+        let link = &self.snapshot_server.snapshot_dir.link;
+        let probe = if is_forwarded_write { link.probe() } else { None };
         let answered = tokio::select! {
             biased;
             answered = answering => answered,
@@ -310,6 +330,9 @@ impl ReplicaHandle {
                 return Err(RequestFailure::Error(error));
             }
         };
+        if let (Some(probe), Ok(Ok(Ok(_)))) = (probe, &answered) {
+            probe.finish();
+        }
         match answered {
             Ok(Ok(answer)) => answer.map_err(|error| RequestFailure::Error(with_advice(error))),
             Ok(Err(_closed)) => Err(RequestFailure::GenerationEnded),
@@ -328,7 +351,7 @@ impl ReplicaHandle {
         let (status, since) = (&self.cluster.status, &self.lacks_space_since_ms);
         loop {
             // A follower reserves nothing, because the disk of the leader decides.
-            let follows = status.leader().is_some_and(|it| it != self.cluster.local_member.id);
+            let follows = self.follows();
             if !status.refuses_puts() && (follows || status.reserve_disk_space(bytes)) {
                 if since.load(Ordering::Relaxed) != 0 {
                     since.store(0, Ordering::Relaxed);

@@ -58,6 +58,6 @@ pub(crate) async fn open_snapshot(
         revision: built.summary.header.revision,
         bytes: built.bytes,
         sha256: built.sha256,
-        read: Box::new(file),
+        read: Box::new(replica.snapshot_server.snapshot_dir.outgoing(file)),
     })
 }

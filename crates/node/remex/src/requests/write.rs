@@ -11,6 +11,8 @@
 #![warn(clippy::wildcard_enum_match_arm)]
 
 use bytes::Bytes;
+use std::sync::Arc;
+
 use remex_command::{Action, Applied, Declined, Op, Proposal, Receipt, Touch};
 use remex_model::auth::{Identity, Need, Rules};
 use remex_model::{
@@ -125,6 +127,9 @@ impl RequestHandler {
         } else {
             None
         };
+        // Callers within the process get the replaced records without asking for them.
+        let needs_previous = context.wants_previous || context.address.is_none();
+        let _previous = needs_previous.then(|| Arc::clone(&self.limits.needs_previous));
         match path {
             Path::Read(transaction) => {
                 Box::pin(self.read_transaction(context, &proposal.op, transaction)).await

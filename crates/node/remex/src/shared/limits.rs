@@ -24,6 +24,8 @@ pub(crate) struct NodeLimits {
     pub(crate) contested_keys: ContestedKeys,
     /// Locked from the check of a user's share of a table until the write is applied.
     pub(crate) table_turn: Mutex<()>,
+    /// Each write that needs the replaced records holds a clone.
+    pub(crate) needs_previous: Arc<()>,
     audits_keys: AtomicBool,
 }
 
@@ -33,6 +35,7 @@ impl NodeLimits {
             current: ArcSwap::from_pointee(own.clone()),
             own,
             quotas: NodeQuotas::default(),
+            needs_previous: Arc::default(),
             refusals: Refusals::default(),
             large_values: LargeValues::new(),
             contested_keys: ContestedKeys::default(),

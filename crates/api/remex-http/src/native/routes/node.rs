@@ -14,7 +14,6 @@ use remex_model::{Error, ErrorCode, KeyRange};
 use remex_ops::Call;
 
 use super::body;
-use crate::admin::within;
 use crate::log_control::LogControl;
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
@@ -42,7 +41,7 @@ pub(crate) async fn snapshot(
     }
     let (permit, deadline) = shared.server.begin_snapshot(&call)?;
     let context = call.context_until(deadline).with(consistency);
-    let source = within(deadline, shared.admin().snapshot(&context)).await?;
+    let source = shared.server.wait_for_snapshot(&call, shared.admin().snapshot(&context)).await?;
     let name = format!("remex-{}-{}.snapshot", source.cluster_id, source.index);
     let header = |text: String| {
         HeaderValue::try_from(text).expect("ids, numbers and base64 are visible ASCII")

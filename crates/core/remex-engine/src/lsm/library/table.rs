@@ -11,6 +11,7 @@ use lsm_tree::{Result, SeqNo, UserKey};
 
 use super::block::{Block, BlockPlace, BlockRow, TableRow, decode};
 use super::{NEWEST, TableId};
+use crate::Pacer;
 
 /// The file of a replaced table is deleted when its last clone is dropped.
 #[derive(Clone)]
@@ -76,12 +77,17 @@ impl Table {
         Ok(self.0.scan()?.map(|row| row.map(TableRow)))
     }
 
-    /// Reads all blocks in order, without the cache.
-    pub(crate) fn read_blocks(&self) -> Result<impl Iterator<Item = Result<Block>>> {
+    /// Reads all blocks in order as background work, without the cache.
+    pub(crate) fn read_blocks(&self, pacer: &Pacer) -> Result<impl Iterator<Item = Result<Block>>> {
         let metadata = &self.0.metadata;
         let mut file = BufReader::with_capacity(64 << 10, File::open(self.path())?);
-        let read =
-            move |_| Block::new(RawBlock::from_reader(&mut file, metadata.data_block_compression)?);
+        let mut reads = pacer.reads();
+        let read = move |_| {
+            let block =
+                Block::new(RawBlock::from_reader(&mut file, metadata.data_block_compression)?)?;
+            reads.add(block.stored_bytes());
+            Ok(block)
+        };
         Ok((0..metadata.data_block_count).map(read))
     }
 

@@ -46,9 +46,11 @@ impl LsmEngine {
             }
         }
         let mut window = Window::default();
+        let mut reads = self.indexing.pacer.reads();
         for &span in planned.get(&file.entry.id).into_iter().flatten() {
             let offset = file.offset_of(span.address)?.expect("a value file never changes");
             heads.add_frame(span.address, &window.frame(file, offset, span)?)?;
+            reads.add(span.bytes.into());
         }
         file.heads.write(heads)?;
         planned.remove(&file.entry.id);

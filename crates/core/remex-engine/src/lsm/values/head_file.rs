@@ -120,6 +120,15 @@ impl HeadFile {
         if let Some(extents) = &*known {
             return Ok(Arc::clone(extents));
         }
+        // Overwrites soon need most of the blocks, and a cheap disk takes about as long for one as for the whole file.
+        #[cfg(target_os = "linux")]
+        rustix::fs::fadvise(
+            &*self.descriptor.open(&self.path)?,
+            0,
+            None,
+            rustix::fs::Advice::WillNeed,
+        )
+        .ok();
         let end = self.bytes().checked_sub(END_BYTES).ok_or_else(damage)?;
         let start = self.read(end, end + END_BYTES)?.as_slice().get_u64_le();
         let extents = decode_extents(&self.read(start, end)?).ok_or_else(damage)?;

@@ -65,7 +65,7 @@ fn read_table(
     add: &mut impl FnMut(Reference, SeqNo),
 ) -> library::Result<()> {
     let mut key = Vec::new();
-    for block in table.table.read_blocks()? {
+    for block in table.table.read_blocks(&view.indexing.pacer)? {
         let block = block?;
         for row in block.rows() {
             row.write_key(block.data(), &mut key);

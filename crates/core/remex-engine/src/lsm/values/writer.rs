@@ -14,24 +14,21 @@ use super::file::{Entry, Folder, ValueFile};
 use super::format::{Span, encode_frame};
 use super::head_file::Heads;
 use super::list::FileList;
-use crate::EngineError;
 use crate::lsm::sync_parent;
-use crate::lsm::writeback::Steps;
+use crate::{EngineError, PacedFile};
 
 /// Writes are multiples of this size, so that Linux caches the file in large units, which cost less.
 const WRITE_BYTES: usize = 256 * 1024;
 
 /// Writes one file. Dropping the writer deletes it.
 pub(super) struct FileWriter {
-    out: File,
+    out: PacedFile,
     file: ValueFile,
     heads: Option<Heads>,
     unwritten: Vec<u8>,
     extents: Vec<Extent>,
     next_address: Option<u64>,
     hasher: Box<Xxh3Default>,
-    steps: Steps,
-    synced_bytes: u64,
 }
 
 impl FileWriter {
@@ -42,9 +39,10 @@ impl FileWriter {
         let out =
             File::options().read(true).write(true).create_new(true).mode(0o600).open(&file.path)?;
         file.set_listed(false);
-        let (unwritten, extents, next_address, hasher, steps, synced_bytes) = Default::default();
+        let out = PacedFile::new(out, &folder.indexing.pacer);
+        let (unwritten, extents, next_address, hasher) = Default::default();
         let heads = folder.heads.begin_file()?;
-        Ok(Self { out, file, heads, unwritten, extents, next_address, hasher, steps, synced_bytes })
+        Ok(Self { out, file, heads, unwritten, extents, next_address, hasher })
     }
 
     /// Adds an intact frame of another file.
@@ -65,10 +63,6 @@ impl FileWriter {
         self.unwritten.extend_from_slice(frame);
         if self.unwritten.len() >= WRITE_BYTES {
             self.write(self.unwritten.len() / WRITE_BYTES * WRITE_BYTES)?;
-            if self.file.entry.file_bytes - self.synced_bytes >= self.steps.bytes() {
-                self.synced_bytes = self.file.entry.file_bytes;
-                self.steps.sync(|| self.out.sync_data())?;
-            }
         }
         Ok(())
     }

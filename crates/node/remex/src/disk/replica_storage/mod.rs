@@ -14,13 +14,15 @@ use std::path::Path;
 use std::sync::Arc;
 
 use remex_engine::{EngineError, LsmEngine, LsmOptions};
-use remex_log::FileDisk;
+use remex_input::resource::{INODES_MIN, lacks_inodes};
+use remex_log::{FileDisk, LogError, Spare, SpareJob};
 use remex_replica::{Capacity, Ending, Storage};
 use remex_state::snapshot::{self, SnapshotError};
 
 use crate::OpenError;
 use crate::disk::data_directory::Directory;
 use crate::disk::file_ops::{create_durably, open_file};
+use crate::disk::probe::open_unnamed;
 
 #[derive(Debug)]
 pub(crate) struct NodeStorage {
@@ -44,7 +46,7 @@ impl Storage for NodeStorage {
     fn engine(&self) -> Result<Arc<LsmEngine>, EngineError> {
         let path = self.directory.engine();
         create_durably(&path)?;
-        LsmEngine::open(&path, self.options).map(Arc::new)
+        LsmEngine::open_paced(&path, self.options, Arc::clone(&self.snapshots.pacer)).map(Arc::new)
     }
 
     fn log(&self) -> io::Result<FileDisk> {
@@ -71,6 +73,14 @@ impl Storage for NodeStorage {
         replace_engine(&self.directory, (snapshot, bytes), None)
     }
 
+    fn make_segment(&self, job: SpareJob<FileDisk>) -> Result<Spare<FileDisk>, LogError> {
+        let pacer = &self.snapshots.pacer;
+        job.run_in_pieces(&|| {
+            pacer.pause();
+            pacer.piece_bytes()
+        })
+    }
+
     fn measure(&self) -> Result<Vec<Capacity>, Ending> {
         self.directory.check().map_err(|error| Ending::Failed(error.to_string()))?;
         let failed =
@@ -84,7 +94,13 @@ impl Storage for NodeStorage {
 pub(crate) fn capacity(path: &Path) -> io::Result<Capacity> {
     let stat = rustix::fs::statvfs(path)?;
     let bytes = |blocks: u64| blocks.saturating_mul(stat.f_frsize);
-    Ok(Capacity { total_bytes: bytes(stat.f_blocks), free_bytes: bytes(stat.f_bavail) })
+    let mut capacity = Capacity::new(bytes(stat.f_blocks), bytes(stat.f_bavail));
+    if stat.f_files > 0 && stat.f_favail < INODES_MIN && lacks_inodes(path) {
+        // Some network file systems always report 0, so that number needs a proof.
+        capacity.lacks_inodes = stat.f_favail > 0
+            || open_unnamed(path).is_err_and(|error| error.kind() == io::ErrorKind::StorageFull);
+    }
+    Ok(capacity)
 }
 
 #[cfg(test)]

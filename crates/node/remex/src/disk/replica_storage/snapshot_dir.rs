@@ -7,15 +7,17 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use remex_engine::{PacedFile, Pacer};
 use remex_input::lookup;
 use remex_model::SnapshotSource;
 use remex_model::container::{Container, Outline, Unpacker};
-use remex_replica::{Capacity, snapshot_bytes_max};
+use remex_replica::{Capacity, snapshot_bytes_max, store_bytes};
 use remex_state::snapshot::{self, Reader, SnapshotError};
 
 use super::capacity;
 use crate::OpenError;
 use crate::disk::file_ops::remove_file;
+use crate::disk::pacing::{Link, OutgoingFile};
 use crate::disk::private;
 use crate::unpoisoned::lock;
 
@@ -31,6 +33,9 @@ const OUTGOING: &str = "outgoing-";
 #[derive(Clone, Debug)]
 pub(crate) struct SnapshotDir {
     folder: PathBuf,
+    /// Paces all background work of the node. Like `link`, it outlasts a replica, because transfers do.
+    pub(crate) pacer: Arc<Pacer>,
+    pub(crate) link: Arc<Link>,
     /// Number of the next snapshot file for other members. The numbers continue when the replica restarts,
     /// because other members may still fetch older files.
     exported: Arc<AtomicU64>,
@@ -53,12 +58,23 @@ impl SnapshotDir {
                 fs::remove_file(entry.path()).map_err(at)?;
             }
         }
-        Ok(Self { folder, exported: Arc::default(), refused: Arc::default() })
+        Ok(Self {
+            folder,
+            pacer: Arc::default(),
+            link: Arc::default(),
+            exported: Arc::default(),
+            refused: Arc::default(),
+        })
     }
 
     /// Returns the size and the free space of the disk.
     pub(crate) fn capacity(&self) -> io::Result<Capacity> {
         capacity(&self.folder)
+    }
+
+    /// Paces a file that this node sends.
+    pub(crate) fn outgoing(&self, file: File) -> OutgoingFile {
+        OutgoingFile::new(file, Arc::clone(&self.pacer), Arc::clone(&self.link))
     }
 
     /// Returns an unused path for a snapshot for other members.
@@ -129,8 +145,23 @@ impl Unpacker for SnapshotDir {
         })
     }
 
+    fn progress(&self) -> u64 {
+        let newest = self.exported.load(Ordering::Relaxed).saturating_sub(1);
+        fs::metadata(self.folder.join(format!("{OUTGOING}{newest}"))).map_or(0, |file| file.len())
+    }
+
+    fn pace_writing(&self, file: File) -> Box<dyn io::Write> {
+        Box::new(PacedFile::new(file, &self.pacer))
+    }
+
+    fn pace_sending(&self, file: File) -> Box<dyn io::Read + Send> {
+        Box::new(self.outgoing(file))
+    }
+
     fn scratch_dir(&self, bytes: u64) -> io::Result<PathBuf> {
-        snapshot_bytes_max(self.capacity()?, bytes).ok_or(io::ErrorKind::StorageFull)?;
+        // The copy is at least as large as the data. The size of the log is unknown here.
+        let disk = self.capacity()?.for_store(store_bytes(u64::MAX, bytes));
+        snapshot_bytes_max(disk, bytes).ok_or(io::ErrorKind::StorageFull)?;
         Ok(self.folder.clone())
     }
 }

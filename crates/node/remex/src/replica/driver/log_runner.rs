@@ -10,6 +10,8 @@ use std::sync::mpsc::{self, Receiver, Sender};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
+use remex_engine::Pacer;
+use remex_input::resource::Exhausted;
 use remex_log::{FileDisk, Log};
 use remex_replica::{Ending, LogDone, LogRequest, LogWriter};
 
@@ -50,10 +52,17 @@ impl LogRunner {
         inbox: Arc<DriverInbox>,
         measurements: Arc<Measurements>,
         status: Arc<PublishedStatus>,
+        pacer: Arc<Pacer>,
     ) -> Self {
         let writer = LogWriter::new(log);
-        let writer =
-            TimedWriter { writer, measurements, status, average: Duration::ZERO, is_slow: false };
+        let writer = TimedWriter {
+            writer,
+            pacer,
+            measurements,
+            status,
+            average: Duration::ZERO,
+            is_slow: false,
+        };
         Self { requests: Vec::new(), state: WriterState::Driver(Box::new(writer)), inbox }
     }
 
@@ -117,6 +126,7 @@ impl Drop for LogRunner {
 #[derive(Debug)]
 struct TimedWriter {
     writer: LogWriter<FileDisk>,
+    pacer: Arc<Pacer>,
     measurements: Arc<Measurements>,
     status: Arc<PublishedStatus>,
     /// Average duration of about the last 16 syncs.
@@ -129,13 +139,16 @@ impl TimedWriter {
         &mut self,
         requests: &mut Vec<LogRequest<FileDisk>>,
     ) -> Result<LogDone<FileDisk>, Ending> {
+        let bytes = requests.iter().map(written_bytes).sum();
         let begun = Instant::now();
         *lock(&self.status.log_busy_since) = Some(begun);
         let done = self.writer.run(requests);
         *lock(&self.status.log_busy_since) = None;
         let done = done?;
         if done.synced.is_some() {
-            self.record(begun.elapsed());
+            let took = begun.elapsed();
+            self.record(took);
+            self.pacer.record_sync(took, bytes);
         }
         Ok(done)
     }
@@ -170,6 +183,14 @@ impl TimedWriter {
     }
 }
 
+/// Returns about how much of a segment a request fills.
+fn written_bytes(request: &LogRequest<FileDisk>) -> u64 {
+    const BLOCK_BYTES: u64 = 4096;
+    let LogRequest::Write(write) = request else { return 0 };
+    let bytes: u64 = write.entries.iter().map(|entry| entry.data.len() as u64).sum();
+    bytes.max(BLOCK_BYTES)
+}
+
 /// The separate thread that writes the log.
 #[derive(Debug)]
 struct LogThread {
@@ -193,7 +214,10 @@ impl LogThread {
         };
         let thread = thread::Builder::new().name("remex-log".to_owned()).spawn(work);
         let thread = thread.map_err(|error| {
-            Ending::Failed(format!("cannot start the thread that writes the Raft log: {error}"))
+            Ending::Failed(format!(
+                "cannot start the thread that writes the Raft log: {error}: {}",
+                Exhausted::Threads
+            ))
         })?;
         Ok(Self { requests, thread, is_fast })
     }
@@ -255,7 +279,7 @@ mod tests {
     }
 
     fn runner(log: Log<FileDisk>, inbox: &Arc<DriverInbox>) -> LogRunner {
-        LogRunner::new(log, Arc::clone(inbox), Arc::default(), Arc::default())
+        LogRunner::new(log, Arc::clone(inbox), Arc::default(), Arc::default(), Arc::default())
     }
 
     /// Returns a [`LogRunner`] that writes the log on a separate thread.

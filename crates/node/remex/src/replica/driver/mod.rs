@@ -8,9 +8,12 @@
 //! arrive during the write are handled together: they share one log entry, one message for each peer and one
 //! sync. So batches grow with the load, and no request waits for a timer.
 
+mod busy_signal;
+mod feedback;
 mod log_runner;
 mod outputs;
 
+pub(crate) use self::busy_signal::BusySignal;
 pub(crate) use self::log_runner::LogRunner;
 pub(crate) use self::outputs::OutputHandler;
 
@@ -19,6 +22,7 @@ use std::time::Instant;
 
 use remex_replica::{Ending, Now, Replica, Step};
 
+use self::feedback::Feedback;
 use crate::config::timeouts::millis;
 use crate::disk::replica_storage::NodeStorage;
 use crate::shared::clock::WallTime;
@@ -31,6 +35,7 @@ pub(crate) struct Driver {
     pub(crate) started: Instant,
     pub(crate) inbox: Arc<DriverInbox>,
     pub(crate) outputs: OutputHandler,
+    pub(crate) _busy_signal: BusySignal,
 }
 
 impl Driver {
@@ -64,6 +69,7 @@ impl Driver {
     /// Runs turns until another thread requests a step of the node (`Ok`), or the replica ends by itself (`Err`).
     async fn run_turns(&mut self) -> Result<Step, Ending> {
         let mut inputs = Vec::new();
+        let mut feedback = Feedback::default();
         // The result of a log write on this thread, which the next turn gets. The replay may have requested a write.
         let mut log_done = self.outputs.log.run()?;
         loop {
@@ -72,7 +78,8 @@ impl Driver {
             // The replica is blocked while its changes in memory exceed their limit. The inbox then passes only urgent inputs.
             let is_blocked = self.replica.is_blocked();
             // A finished write may commit entries, so the driver does not wait for other inputs then.
-            let deadline = if log_done.is_some() { Instant::now() } else { due };
+            let has_work = log_done.is_some() || self.replica.has_entries_to_apply();
+            let deadline = if has_work { Instant::now() } else { due };
             // Lets the tasks of the peer connections add the messages that have arrived while the replica was
             // running.
             tokio::task::yield_now().await;
@@ -87,8 +94,10 @@ impl Driver {
             }
 
             let now = Instant::now();
+            self.outputs.turn_started = now;
             let clocks = self.read_clocks(now);
             self.replica.turn(clocks, &mut inputs, &mut self.outputs)?;
+            feedback.after_turn(&self.replica, &self.outputs, now >= due);
             // The log write comes last because it can block. All messages to other members are already sent.
             log_done = self.outputs.log.run()?;
             // Values that are expensive to compute are published only in a turn that was due.

@@ -9,19 +9,20 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::mpsc::Sender;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-use remex_consensus::{Core, Leadership, Marks, Message, Role};
+use remex_consensus::{Core, Lane, Leadership, Marks, Message, Role};
 use remex_model::{Error, ErrorCode, Index, LogTime, Membership, NodeId};
 use remex_replica::{
-    AppliedEntry, Difference, Ending, EntryEffect, Host, Job, NeededLog, Replica, Response, Space,
-    StorageJob,
+    AppliedEntry, Difference, Ending, EntryEffect, Host, Job, NeededLog, Replica, Response,
+    Shortage, Space, StorageJob,
 };
 use remex_state::{AppliedMembership, Change};
 use tracing::Level;
 
 use super::LogRunner;
 use crate::disk::applied_file::AppliedFile;
+use crate::disk::incidents::resource;
 use crate::disk::replica_storage::{NodeStorage, SnapshotDir};
 use crate::peers::cluster::Cluster;
 use crate::peers::no_leader::{explain_timeout, no_leader, unconfirmed};
@@ -41,6 +42,9 @@ const LOG_TARGET: &str = "remex::driver::outputs";
 
 /// Memory that the buffer for the messages to one peer keeps after sending. Larger buffers are freed.
 const BUFFER_BYTES_KEPT: usize = 256 * 1024;
+
+/// After this time, a turn leaves further committed entries to the next one.
+const TURN_MAX: Duration = Duration::from_millis(5);
 
 /// Log target for one line per written key (docs/how-to/operations.md). It is separate, so that other debug
 /// logs do not contain these lines.
@@ -76,10 +80,12 @@ pub(crate) struct OutputHandler {
     pub(crate) leadership: Leadership,
     /// The last known leader. It stays during an election.
     pub(crate) last_leader: Option<NodeId>,
-    /// Whether the node keeps no old revisions, because its disk is nearly full.
-    pub(crate) drops_history: bool,
-    /// Encoded messages for each peer. All messages to one peer are sent with one system call.
-    pub(crate) frames: BTreeMap<NodeId, Vec<u8>>,
+    /// Whether the last line of the log about the disk says that it is full.
+    pub(crate) has_logged_full_disk: bool,
+    /// Encoded messages for each peer and lane, which are sent with one system call.
+    pub(crate) frames: BTreeMap<(NodeId, Lane), Vec<u8>>,
+    /// When the current turn began.
+    pub(crate) turn_started: Instant,
 }
 
 impl Host<NodeStorage, ResponseSender> for OutputHandler {
@@ -88,6 +94,9 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
         self.status.update(|values| set_positions(values, core));
         let before = std::mem::replace(&mut self.leadership, core.leadership());
         if before != self.leadership {
+            if let Some((leader, term)) = core.resignation() {
+                self.cluster.record_resignation(leader, term);
+            }
             self.note_leadership(before);
             // The other members should learn of the change at once, and not only with the next regular vitals.
             self.cluster.vitals_due.notify_one();
@@ -103,25 +112,40 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
     }
 
     fn send(&mut self, to: NodeId, message: &Message) {
-        let frames = self.frames.entry(to).or_default();
+        if message.needs_two_lanes() && !self.has_two_lanes(to) {
+            return;
+        }
+        let frames = self.frames.entry((to, message.lane())).or_default();
         frame::append(frames, |out| message.encode(out));
     }
 
     fn deliver(&mut self) {
         let peers = self.cluster.peers();
-        for (to, frames) in &mut self.frames {
+        for ((to, lane), frames) in &mut self.frames {
             if frames.is_empty() {
                 continue;
             }
             // Raft tolerates lost messages, so those to a node that is no longer a peer are dropped.
             if let Some(peer) = peers.get(to) {
-                peer.sender.send(frames);
+                peer.sender_of(*lane).send(frames);
             }
             frames.clear();
             frames.shrink_to(BUFFER_BYTES_KEPT);
         }
         // Watchers are woken here too, so that many entries share one wake-up.
         self.hub.wake();
+    }
+
+    fn needs_previous(&self) -> bool {
+        self.hub.needs_previous() || Arc::strong_count(&self.limits.needs_previous) > 1
+    }
+
+    fn has_two_lanes(&self, peer: NodeId) -> bool {
+        self.cluster.peers().get(&peer).is_some_and(|peer| peer.has_two_lanes())
+    }
+
+    fn has_time_left(&self) -> bool {
+        self.turn_started.elapsed() < TURN_MAX
     }
 
     fn applied(&mut self, applied: &AppliedEntry) {
@@ -171,14 +195,24 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
     }
 
     fn measured(&mut self, space: &Space) {
-        if self.drops_history != space.drops_history {
-            self.drops_history = space.drops_history;
+        // A compaction can fill the disk for a moment. The margin is needed only after a refusal, or if that lasts.
+        let is_full = space.disk.full && (space.needs_margin || space.shortage != Shortage::Bytes);
+        if self.has_logged_full_disk != is_full {
+            self.has_logged_full_disk = is_full;
             log_disk_state(space);
+        }
+        if let Some(oldest) = space.history_dropped_before {
+            self.status.note_dropped_history(oldest);
+            tracing::warn!(
+                target: LOG_TARGET,
+                free_bytes = space.disk.free_bytes, oldest_revision = %oldest,
+                "new history uses up the reserve of the full disk; this node drops its whole history"
+            );
         }
         self.status.set_free_space(space.available_bytes);
         self.status.update(|values| {
             values.disk = space.disk;
-            values.missing_bytes = space.missing_bytes;
+            values.space = *space;
         });
     }
 
@@ -409,15 +443,15 @@ fn set_load(
     }
 }
 
-/// Logs that the node has begun or ceased to drop its history.
+/// Logs that the disk has become full, or is no longer full.
 fn log_disk_state(space: &Space) {
     let free_bytes = space.disk.free_bytes;
-    if space.drops_history {
+    if space.disk.full {
         tracing::warn!(
             target: LOG_TARGET,
             free_bytes,
-            "disk is nearly full; this node keeps no history, and accepts puts only if \
-             the leader has disk space"
+            "{}; this node accepts puts only if the leader has disk space",
+            resource(space.shortage).cause()
         );
     } else {
         tracing::info!(

@@ -10,12 +10,12 @@
 
 use std::collections::VecDeque;
 use std::fs::{File, OpenOptions};
-use std::io::{self, BufReader};
-use std::os::unix::fs::FileExt;
+use std::io::{self, BufReader, Seek, SeekFrom, Write};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
+use remex_engine::PacedFile;
 use remex_model::{Index, NodeId};
 use remex_replica::{
     CHUNK_BYTES, Sha256, SnapshotInfo, SnapshotOffer, SnapshotReceiver, check_snapshot,
@@ -294,14 +294,15 @@ pub(crate) async fn fetch(
     } else {
         part = blocking(snapshot_dir, move |dir| PartialSnapshot::create(dir, sha256)).await?;
     }
+    part.file.seek(SeekFrom::Start(part.bytes))?;
+    let mut file = PacedFile::new(part.file, &snapshot_dir.pacer);
     while !receiver.is_complete() {
         let chunk = read_frame(&mut stream, &mut buffer).await?;
-        let offset = receiver.receive(chunk.len()).map_err(io::Error::other)?;
-        let file = Arc::clone(&part.file);
-        let writing = tokio::task::spawn_blocking(move || file.write_all_at(&chunk, offset));
-        writing.await.map_err(io::Error::other)??;
+        receiver.receive(chunk.len()).map_err(io::Error::other)?;
+        let writing = tokio::task::spawn_blocking(move || file.write_all(&chunk).map(|()| file));
+        file = writing.await.map_err(io::Error::other)??;
     }
-    drop(part);
+    drop(file);
     blocking(snapshot_dir, move |dir| check_and_store(dir, sha256)).await?;
     Ok(index)
 }
@@ -347,7 +348,7 @@ async fn blocking<T: Send + 'static>(
 
 /// An incomplete snapshot file. Its name contains the SHA-256 digest of the complete file.
 struct PartialSnapshot {
-    file: Arc<File>,
+    file: File,
     sha256: Sha256,
     bytes: u64,
 }
@@ -362,7 +363,7 @@ impl PartialSnapshot {
         };
         let file = OpenOptions::new().read(true).write(true).open(path)?;
         let bytes = file.metadata()?.len();
-        Ok(Self { file: Arc::new(file), sha256, bytes })
+        Ok(Self { file, sha256, bytes })
     }
 
     /// Deletes all incomplete files, and creates an empty one.
@@ -373,7 +374,7 @@ impl PartialSnapshot {
         let path = snapshot_dir.part(&sha256);
         let mut options = private::file_options();
         let file = options.read(true).write(true).create(true).truncate(true).open(path)?;
-        Ok(Self { file: Arc::new(file), sha256, bytes: 0 })
+        Ok(Self { file, sha256, bytes: 0 })
     }
 }
 

@@ -1,8 +1,7 @@
 //! Creates snapshots and sends them to other members.
 
 use std::fs::File;
-use std::io::{self, BufWriter, Write};
-use std::os::unix::fs::FileExt;
+use std::io::{self, BufWriter, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -10,7 +9,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
-use remex_engine::{Engine as _, LsmEngine};
+use remex_engine::{Engine as _, LsmEngine, PacedFile};
 use remex_model::expendable::ExpendableKeys;
 use remex_model::{ClusterId, Index};
 use remex_replica::{
@@ -23,6 +22,7 @@ use tokio::io::AsyncReadExt;
 
 use crate::config::timeouts::{SNAPSHOT_PEER_MAX, VITALS_INTERVAL, millis};
 use crate::disk::file_ops::remove_file;
+use crate::disk::pacing::OutgoingFile;
 use crate::disk::private;
 use crate::disk::replica_storage::SnapshotDir;
 use crate::peers::protocol::frame;
@@ -41,6 +41,9 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(120);
 const FULL_FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
 
 const FLUSH_PAUSE: Duration = Duration::from_millis(50);
+
+/// Both sides have a timeout for each frame, so frames must be short enough for the narrowest link.
+const FRAME_BYTES: usize = 64 * 1024;
 
 /// A snapshot file. Dropping the last reference deletes the file.
 #[derive(Debug)]
@@ -81,7 +84,7 @@ impl SnapshotFile {
 /// A new snapshot file with a maximum size. Every write returns an error after the creation of the snapshot was
 /// cancelled.
 struct LimitedFile<'a> {
-    file: File,
+    file: PacedFile,
     bytes_left: u64,
     is_cancelled: &'a AtomicBool,
 }
@@ -117,7 +120,7 @@ pub(crate) fn export_to(
     bytes_max: u64,
     is_cancelled: &AtomicBool,
 ) -> Result<(snapshot::Summary, u64, Sha256), snapshot::SnapshotError> {
-    let file = private::create_file(path)?;
+    let file = PacedFile::new(private::create_file(path)?, engine.pacer());
     let hashing = HashingWriter::new(LimitedFile { file, bytes_left: bytes_max, is_cancelled });
     let mut out = BufWriter::with_capacity(CHUNK_BYTES, hashing);
     let summary = snapshot::export_with(engine, cluster, expendable, &mut out)?;
@@ -153,7 +156,7 @@ fn check_flush_time(waited: Duration, is_disk_full: bool) -> Result<(), Snapshot
 /// Creates snapshots and sends them to other members, while one replica of the node runs.
 #[derive(Debug)]
 pub(crate) struct SnapshotServer {
-    snapshot_dir: SnapshotDir,
+    pub(crate) snapshot_dir: SnapshotDir,
     cluster: ClusterId,
     state: SharedState<LsmEngine>,
     engine: Arc<LsmEngine>,
@@ -311,6 +314,7 @@ impl SnapshotServer {
             SnapshotUnavailable::Failed(format!("cannot read the free disk space: {error}"))
         })?;
         let expected_bytes = bytes_min.max(self.engine.disk_bytes());
+        let disk = disk.for_store(self.status.store_bytes());
         snapshot_bytes_max(disk, expected_bytes).ok_or(SnapshotUnavailable::NoSpace)
     }
 
@@ -385,7 +389,10 @@ impl SnapshotServer {
         };
         frame::within(SNAPSHOT_PEER_MAX, frame::write(stream, |out| offer.encode(out))).await?;
         let Some((built, offset)) = found else { return Ok(()) };
-        send_file(stream, &built, offset).await?;
+        let mut file = built.open()?;
+        file.seek(SeekFrom::Start(offset))?;
+        send_file(stream, self.snapshot_dir.outgoing(file), built.bytes.saturating_sub(offset))
+            .await?;
         self.measurements.snapshots_sent.add();
         // The sockets can still contain megabytes, so the transfer lasts until the member closes the connection. An
         // error or a timeout ends the transfer too.
@@ -395,23 +402,28 @@ impl SnapshotServer {
     }
 }
 
-async fn send_file(stream: &mut Stream, built: &SnapshotFile, mut offset: u64) -> io::Result<()> {
-    let file = Arc::new(built.open()?);
-    while offset < built.bytes {
-        let file = Arc::clone(&file);
+async fn send_file(
+    stream: &mut Stream,
+    mut file: OutgoingFile,
+    mut left_bytes: u64,
+) -> io::Result<()> {
+    while left_bytes > 0 {
         let reading = tokio::task::spawn_blocking(move || {
             let mut chunk = vec![0; CHUNK_BYTES];
-            let read = file.read_at(&mut chunk, offset)?;
+            let read = file.read(&mut chunk)?;
             chunk.truncate(read);
-            io::Result::Ok(chunk)
+            io::Result::Ok((file, chunk))
         });
-        let chunk = reading.await.map_err(io::Error::other)??;
+        let chunk;
+        (file, chunk) = reading.await.map_err(io::Error::other)??;
         if chunk.is_empty() {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
-        offset += chunk.len() as u64;
-        let sending = frame::write(stream, |out| out.extend_from_slice(&chunk));
-        frame::within(SNAPSHOT_PEER_MAX, sending).await?;
+        left_bytes = left_bytes.saturating_sub(chunk.len() as u64);
+        for part in chunk.chunks(FRAME_BYTES) {
+            let sending = frame::write(stream, |out| out.extend_from_slice(part));
+            frame::within(SNAPSHOT_PEER_MAX, sending).await?;
+        }
     }
     Ok(())
 }

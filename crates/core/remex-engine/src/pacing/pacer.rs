@@ -1,0 +1,249 @@
+//! [`Pacer`]: chooses the size of the pieces of background work, and the pauses between them.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+/// A disk with 100 MB/s writes such a piece in 10 ms.
+pub(super) const PIECE_BYTES: u64 = 1 << 20;
+
+/// The size of a piece while the foreground is delayed. Smaller ones would use up the operations of a cheap disk, because each
+/// sync also writes the journal of the file system.
+const SMALL_PIECE_BYTES: u64 = 256 << 10;
+
+/// The foreground counts as delayed if it takes this much longer than usual.
+const DELAY_MIN: Duration = Duration::from_millis(4);
+
+/// Pieces stay small for this time after a delay. Many disks allow short bursts, so a few fast syncs prove nothing.
+const CAUTION: Duration = Duration::from_secs(60);
+
+/// After a delay, background work pauses this many times as long.
+const PAUSE_FACTOR: u32 = 3;
+const PAUSE_MAX: Duration = Duration::from_millis(100);
+
+/// Each byte in the log causes work for flushes and merges. The pauses leave time for this many bytes of it.
+const WORK_PER_LOG_BYTE: u64 = 4;
+
+/// The pauses of a log that grows this fast would be too short to help, and small pieces would only cost throughput.
+const BUSY_BYTES_PER_SECOND: u64 = 8 << 20;
+
+/// The growth of the log is measured over this time.
+const RATE_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The time for which one call of [`Pacer::hurry`] holds.
+const HURRY: Duration = Duration::from_secs(5);
+
+/// Paces the background work of one node. It does nothing until the foreground reports a delay.
+#[derive(Debug)]
+pub struct Pacer(Mutex<Load>);
+
+impl Default for Pacer {
+    fn default() -> Self {
+        Self(Mutex::new(Load::new(Instant::now())))
+    }
+}
+
+impl Pacer {
+    /// Reports how long it took to append and sync this many bytes of the log.
+    pub fn record_sync(&self, took: Duration, bytes: u64) {
+        self.load().record_sync(Instant::now(), took, bytes);
+    }
+
+    /// Runs a read that a client waits for.
+    pub(crate) fn time_read<T>(&self, read: impl FnOnce() -> T) -> T {
+        let begun = Instant::now();
+        let result = read();
+        let took = begun.elapsed();
+        if took >= DELAY_MIN {
+            self.load().record_delay(begun + took, took);
+        }
+        result
+    }
+
+    /// Suspends the pacing for some seconds, because clients would soon have to wait for the background work itself.
+    pub fn hurry(&self) {
+        self.load().hurried_until = Instant::now() + HURRY;
+    }
+
+    /// Returns whether background work must run at full speed to keep up with the writes.
+    pub fn is_hurried(&self) -> bool {
+        self.load().is_hurried(Instant::now())
+    }
+
+    /// Returns how many bytes background work may read or sync at once.
+    pub fn piece_bytes(&self) -> u64 {
+        self.load().piece_bytes(Instant::now())
+    }
+
+    /// Waits until the next piece may begin.
+    pub fn pause(&self) {
+        let begun = Instant::now();
+        loop {
+            let pause = self.load().remaining_pause(begun, Instant::now());
+            if pause.is_zero() {
+                return;
+            }
+            std::thread::sleep(pause);
+        }
+    }
+
+    /// Begins background work that only reads.
+    pub(crate) fn reads(&self) -> Reads<'_> {
+        Reads { pacer: self, bytes: 0 }
+    }
+
+    fn load(&self) -> MutexGuard<'_, Load> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Pauses after each piece that was read.
+pub(crate) struct Reads<'a> {
+    pacer: &'a Pacer,
+    bytes: u64,
+}
+
+impl Reads<'_> {
+    pub(crate) fn add(&mut self, bytes: u64) {
+        self.bytes += bytes;
+        if self.bytes >= SMALL_PIECE_BYTES {
+            self.bytes = 0;
+            self.pacer.pause();
+        }
+    }
+}
+
+/// What the foreground has reported.
+#[derive(Debug)]
+struct Load {
+    /// The duration of a sync that waits for nothing else.
+    usual_sync: Option<Duration>,
+    paused_until: Instant,
+    cautious_until: Instant,
+    hurried_until: Instant,
+    log_bytes_per_second: u64,
+    counted_since: Instant,
+    counted_bytes: u64,
+}
+
+impl Load {
+    fn new(now: Instant) -> Self {
+        Self {
+            usual_sync: None,
+            paused_until: now,
+            cautious_until: now,
+            hurried_until: now,
+            log_bytes_per_second: 0,
+            counted_since: now,
+            counted_bytes: 0,
+        }
+    }
+
+    fn record_sync(&mut self, now: Instant, took: Duration, bytes: u64) {
+        // This minimum rises slowly, so that it follows a disk that has become slower.
+        let usual = self.usual_sync.map_or(took, |usual| took.min(usual + usual / 1024));
+        self.usual_sync = Some(usual);
+        let delay = took.saturating_sub(usual);
+        // The latency of a slow disk varies more.
+        if delay >= DELAY_MIN.max(usual / 2) {
+            self.record_delay(now, delay);
+        }
+
+        self.counted_bytes += bytes;
+        let counted = now - self.counted_since;
+        if counted >= RATE_INTERVAL {
+            let counted_ms = u64::try_from(counted.as_millis()).unwrap_or(u64::MAX);
+            self.log_bytes_per_second = self.counted_bytes * 1000 / counted_ms;
+            self.counted_since = now;
+            self.counted_bytes = 0;
+        }
+    }
+
+    fn record_delay(&mut self, now: Instant, delay: Duration) {
+        let pause = PAUSE_MAX.min(delay * PAUSE_FACTOR);
+        self.paused_until = self.paused_until.max(now + pause);
+        self.cautious_until = now + CAUTION;
+    }
+
+    fn log_rate(&self, now: Instant) -> u64 {
+        // Only syncs update the rate, so it is outdated after the writes have stopped.
+        if now - self.counted_since > 4 * RATE_INTERVAL { 0 } else { self.log_bytes_per_second }
+    }
+
+    fn is_hurried(&self, now: Instant) -> bool {
+        now < self.hurried_until || self.log_rate(now) >= BUSY_BYTES_PER_SECOND
+    }
+
+    fn piece_bytes(&self, now: Instant) -> u64 {
+        if now < self.cautious_until && !self.is_hurried(now) {
+            SMALL_PIECE_BYTES
+        } else {
+            PIECE_BYTES
+        }
+    }
+
+    fn remaining_pause(&self, begun: Instant, now: Instant) -> Duration {
+        if self.is_hurried(now) {
+            return Duration::ZERO;
+        }
+        let work_per_second = WORK_PER_LOG_BYTE * self.log_rate(now).max(1);
+        let time_per_piece = Duration::from_micros(SMALL_PIECE_BYTES * 1_000_000 / work_per_second);
+        let latest = begun + time_per_piece.min(PAUSE_MAX);
+        self.paused_until.min(latest).saturating_duration_since(now)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MS: Duration = Duration::from_millis(1);
+
+    /// Reports a second of usual syncs at a rate, and then one more sync.
+    fn load_after(usual: Duration, bytes_per_second: u64, last: Duration) -> (Load, Instant) {
+        let start = Instant::now();
+        let now = start + 1000 * MS;
+        let mut load = Load::new(start);
+        load.record_sync(now, usual, bytes_per_second);
+        load.record_sync(now, last, 0);
+        (load, now)
+    }
+
+    fn pace(load: &Load, now: Instant) -> (u64, Duration) {
+        (load.piece_bytes(now), load.remaining_pause(now, now))
+    }
+
+    #[test]
+    fn disk_with_an_even_latency_is_not_paced() {
+        for (usual, last) in [(MS / 10, 3 * MS), (30 * MS, 40 * MS)] {
+            let (load, now) = load_after(usual, 1000, last);
+            assert_eq!(pace(&load, now), (PIECE_BYTES, Duration::ZERO));
+        }
+    }
+
+    #[test]
+    fn delay_causes_one_pause_and_small_pieces_for_a_while() {
+        let (load, now) = load_after(MS, 1000, 11 * MS);
+        assert!((29 * MS..=30 * MS).contains(&pace(&load, now).1));
+        assert_eq!(pace(&load, now + 30 * MS), (SMALL_PIECE_BYTES, Duration::ZERO));
+        assert_eq!(pace(&load, now + CAUTION), (PIECE_BYTES, Duration::ZERO));
+    }
+
+    #[test]
+    fn constant_delays_do_not_stop_background_work() {
+        let (mut load, begun) = load_after(MS, 0, 5000 * MS);
+        load.record_delay(begun + PAUSE_MAX, 5000 * MS);
+        assert_eq!(load.remaining_pause(begun, begun + PAUSE_MAX), Duration::ZERO);
+    }
+
+    #[test]
+    fn pauses_shrink_while_the_debt_grows() {
+        let pauses = [0, 1 << 20, 4 << 20, BUSY_BYTES_PER_SECOND].map(|rate| {
+            let (load, now) = load_after(MS, rate, 500 * MS);
+            pace(&load, now).1.as_millis()
+        });
+        assert_eq!(pauses, [100, 62, 15, 0]);
+        let (mut load, now) = load_after(MS, 0, 500 * MS);
+        load.hurried_until = now + HURRY;
+        assert_eq!(pace(&load, now), (PIECE_BYTES, Duration::ZERO));
+    }
+}

@@ -1,6 +1,12 @@
 //! The threads and resource limits of the process.
 
+use std::sync::RwLock;
+use std::{io, thread};
+
+use remex_input::resource::Exhausted;
+use remex_input::{memory, size};
 use tokio::runtime::{Builder, Runtime};
+use tokio::signal::unix::{SignalKind, signal};
 
 use crate::terminal::exit::{Exit, Failure};
 
@@ -30,9 +36,50 @@ pub(crate) fn block_on(work: impl Future<Output = Result<(), Failure>>) -> Resul
 }
 
 pub(crate) fn build(builder: &mut Builder) -> Result<Runtime, Failure> {
-    builder.build().map_err(|error| {
-        Failure::new(Exit::Failure, format!("cannot start the threads of this program: {error}"))
+    let runtime = builder.build().map_err(|error| no_thread(&error))?;
+    // At the file size limit, this signal would end the process without a message. With a handler, the write fails instead.
+    // The handler stays installed after its receiver is dropped.
+    let entered = runtime.enter();
+    signal(SignalKind::from_raw(rustix::process::Signal::XFSZ.as_raw())).ok();
+    drop(entered);
+    Ok(runtime)
+}
+
+pub(crate) fn no_thread(error: &io::Error) -> Failure {
+    // A runtime also needs file descriptors.
+    let exhausted = Exhausted::of(error).unwrap_or(Exhausted::Threads);
+    Failure::new(
+        Exit::Failure,
+        format!("cannot start the threads of this program: {error}: {exhausted}"),
+    )
+}
+
+/// Checks that the process can start this many more threads. At the limit, tokio would panic, or wait without a message.
+pub(crate) fn check_threads(count: usize) -> Result<(), Failure> {
+    let gate = RwLock::new(());
+    thread::scope(|scope| {
+        // All threads wait for this lock, so that they exist at the same time.
+        let closed = gate.write();
+        let start = |_| thread::Builder::new().spawn_scoped(scope, || drop(gate.read()));
+        let threads: io::Result<Vec<_>> = (0..count).map(start).collect();
+        drop(closed);
+        // The scope alone would not wait until the system has ended them.
+        for thread in threads.map_err(|error| no_thread(&error))? {
+            thread.join().ok();
+        }
+        Ok(())
     })
+}
+
+/// Logs a low memory limit. If the kernel kills the node for it, the node cannot report that.
+pub(crate) fn log_memory_limit() {
+    if let Some(bytes) = memory::limit_bytes().filter(|bytes| *bytes < memory::AMPLE_BYTES) {
+        tracing::info!(
+            target: LOG_TARGET,
+            limit = size::format(bytes),
+            "this node uses smaller caches and buffers than usual, because its memory limit is low"
+        );
+    }
 }
 
 /// Raises the limit for open files to the highest allowed value. The usual limit of 1,024 allows few connections.

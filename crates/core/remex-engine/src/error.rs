@@ -3,6 +3,7 @@
 use std::io;
 use std::path::Path;
 
+use remex_input::resource::Exhausted;
 use thiserror::Error;
 
 /// Reason why an operation of the engine failed. Only a full disk is temporary
@@ -11,7 +12,7 @@ use thiserror::Error;
 #[derive(Debug, Error)]
 pub enum EngineError {
     /// The operating system could not read or write a file.
-    #[error("cannot read or write the store: {0}")]
+    #[error("cannot read or write the store: {}", describe(.0))]
     Io(#[from] io::Error),
     /// A file is missing or has wrong content. The message contains the file, and the position if
     /// it is known. The node must replace the store by a snapshot from another node.
@@ -29,6 +30,14 @@ impl EngineError {
             }
             Self::Corrupt(_) => false,
         }
+    }
+}
+
+fn describe(error: &io::Error) -> String {
+    match Exhausted::of(error) {
+        // Only a caller that knows the directory can tell bytes from inodes.
+        None | Some(Exhausted::DiskSpace) => error.to_string(),
+        Some(exhausted) => format!("{error}: {exhausted}"),
     }
 }
 

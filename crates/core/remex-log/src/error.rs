@@ -95,7 +95,7 @@ impl OpenError {
 
 /// A failed operation on a file.
 #[derive(Debug, Error)]
-#[error("could not {action} {file}{}: {source}", at(*.offset))]
+#[error("could not {action} {file}{}: {source}{}", at(*.offset), limit(.source))]
 pub struct IoFailure {
     /// The operation, as a verb.
     pub action: &'static str,
@@ -122,6 +122,14 @@ impl IoFailure {
     pub(crate) fn is_unreadable(&self) -> bool {
         self.source.raw_os_error() == Some(EIO)
             || self.source.kind() == io::ErrorKind::UnexpectedEof
+    }
+}
+
+/// "File too large" would sound like a defect of the file.
+fn limit(error: &io::Error) -> &'static str {
+    match error.kind() {
+        io::ErrorKind::FileTooLarge => "; raise the file size limit (`ulimit -f`)",
+        _ => "",
     }
 }
 

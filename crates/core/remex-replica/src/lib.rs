@@ -41,6 +41,7 @@ mod checkpoints;
 mod convert;
 mod ending;
 mod full_disks;
+mod history_growth;
 mod host;
 mod input;
 mod leases;
@@ -72,7 +73,7 @@ pub use self::recovery::{
     Installation, LogFit, Recovery, RecoveryError, RecoveryOptions, empty_log,
 };
 pub use self::replica::{Replica, Settings, SharedState};
-pub use self::space::{Capacity, Space};
+pub use self::space::{Capacity, Shortage, Space, store_bytes};
 pub use self::storage::{Storage, StorageDone, StorageJob};
 pub use self::transfer::{
     CHUNK_BYTES, HashingWriter, Hold, InstallSpace, LogHolds, NeededLog, Sha256, SnapshotInfo,

@@ -65,7 +65,7 @@ impl<S: Storage, R> Replica<S, R> {
         if host.has_bug(Bug::TrimmedTooFar) {
             after = applied;
         }
-        let bytes = if space.disk.full { 0 } else { self.settings.log_keep_bytes };
+        let bytes = if has_space { self.settings.log_keep_bytes } else { 0 };
 
         let retained = Some(Retained { after, bytes });
         if self.maintenance.retention.requested != retained {

@@ -72,6 +72,8 @@ pub struct LogDone<D: Disk> {
     pub read: Vec<(FetchId, Vec<Entry>)>,
     /// Whether writes wait for disk space.
     pub is_full: bool,
+    /// Whether they wait because of a disk quota.
+    pub exceeds_quota: bool,
     /// The first entry of the log.
     pub first_index: Index,
     /// The size of the log on disk, in bytes.
@@ -96,12 +98,19 @@ pub struct LogWriter<D: Disk> {
     retained: Retained,
     /// Writes that did not fit on the disk, in order.
     waiting: VecDeque<LogWrite>,
+    /// See [`LogDone::exceeds_quota`].
+    exceeds_quota: bool,
 }
 
 impl<D: Disk> LogWriter<D> {
     /// Creates a writer for this log.
     pub fn new(log: Log<D>) -> Self {
-        Self { log, retained: Retained { after: Index(0), bytes: 0 }, waiting: VecDeque::new() }
+        Self {
+            log,
+            retained: Retained { after: Index(0), bytes: 0 },
+            waiting: VecDeque::new(),
+            exceeds_quota: false,
+        }
     }
 
     /// Carries out all requests. Writes are synced together at the end.
@@ -143,6 +152,7 @@ impl<D: Disk> LogWriter<D> {
             synced,
             read,
             is_full: !self.waiting.is_empty(),
+            exceeds_quota: self.exceeds_quota,
             first_index: Index(self.log.first_index()),
             bytes: self.log.disk_bytes(),
             make_segment: self.log.spare_job(),
@@ -155,6 +165,7 @@ impl<D: Disk> LogWriter<D> {
     /// write.
     fn append(&mut self) -> Result<Option<u64>, Ending> {
         let mut last = None;
+        self.exceeds_quota = false;
         while let Some(write) = self.waiting.front() {
             assert!(
                 last.is_none_or(|last| last < write.number),
@@ -169,7 +180,10 @@ impl<D: Disk> LogWriter<D> {
             match self.log.append(write.hard_state.map(hard_state_to_log), &entries) {
                 Ok(()) => last = Some(write.number),
                 // The write stays in the queue, and later ones must not pass it.
-                Err(LogError::Full(_)) => break,
+                Err(LogError::Full(failure)) => {
+                    self.exceeds_quota = failure.source.kind() == std::io::ErrorKind::QuotaExceeded;
+                    break;
+                }
                 Err(error) => return Err(cannot_write(error)),
             }
             self.waiting.pop_front();

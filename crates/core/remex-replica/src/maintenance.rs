@@ -5,7 +5,7 @@
 //! ([`crate::log_retention`]). Until then the log has all changes, so a late or failed flush loses nothing.
 //!
 //! Only one flush runs at a time. If the disk has no space for it, the frozen buffer returns and is written later. While the
-//! disk stays full, each flush also drops the history, so that deleting keys frees space at once.
+//! disk stays full, flushes are frequent, so that the log shrinks and the host can free the space of deleted keys.
 //!
 //! A disk counts as *full* while some space is still free: the *reserve*, which the log, the flushes and the compactions of the
 //! engine need. The node then refuses puts. The *host* is the node or the simulator, which runs the jobs.
@@ -20,8 +20,9 @@ use remex_model::{Index, NodeId};
 use remex_state::{FrozenBuffer, State};
 
 use crate::auto_compaction::AutoCompaction;
+use crate::history_growth::HistoryGrowth;
 use crate::log_retention::LogRetention;
-use crate::space::{RESERVE_BYTES, measure};
+use crate::space::{measure, store_bytes};
 use crate::{
     Bug, Capacity, Host, Job, LogRequest, Replica, Space, Storage, StorageDone, StorageJob,
 };
@@ -36,6 +37,10 @@ const FLUSH_AGE: Duration = Duration::from_secs(5);
 /// costs more than replaying the log.
 const FLUSH_AGE_MAX: Duration = Duration::from_secs(60);
 
+/// Replaces [`FLUSH_AGE_MAX`] if the new entries have only let time pass. Replaying them costs almost nothing, but a flush
+/// writes several files, which wears out the flash memory of an idle node.
+const IDLE_FLUSH_AGE: Duration = Duration::from_secs(6 * 3600);
+
 /// The voters take turns: each one starts its flushes during its own slot of this length, in
 /// milliseconds. All write buffers fill at the same speed. Without slots, a majority would be slow
 /// at the same time.
@@ -48,7 +53,7 @@ const WRITE_PAUSE_MAX: Duration = Duration::from_millis(500);
 /// memory limit and is replaced.
 const FLUSH_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// The node drops its history if the disk has been full for this time. A compaction of the engine may fill
+/// The node flushes early if the disk has been full for this time. A compaction of the engine may fill
 /// the disk for a shorter time. This is also the interval between attempts to write to a full disk.
 const FULL_AGE: Duration = Duration::from_secs(1);
 
@@ -80,6 +85,13 @@ pub(crate) struct Maintenance<S: Storage> {
     full_since: Option<Duration>,
     /// Whether the disk stays full until a margin beyond the reserve is free.
     needs_margin: bool,
+    history_growth: HistoryGrowth,
+    /// Whether the state has dropped its history since the last flush started.
+    has_dropped_history: bool,
+    /// Whether the last flush has failed because of a disk quota.
+    flush_exceeds_quota: bool,
+    /// See [`crate::LogDone::exceeds_quota`].
+    pub(crate) log_exceeds_quota: bool,
     auto_compaction: AutoCompaction,
     /// The buffer of a flush that did not fit on the disk, until the next attempt takes it.
     unwritten: Option<FrozenBuffer<S::Engine>>,
@@ -87,6 +99,8 @@ pub(crate) struct Maintenance<S: Storage> {
     flush_has_failed: bool,
     /// The time when the last flush started.
     flushed_at: Duration,
+    /// The state hash when the last buffer was frozen. Entries that only let time pass do not change it.
+    flushed_hash: Option<u64>,
     /// Whether the next flush starts as soon as possible, however small the buffer is.
     pub(crate) flush_is_wanted: bool,
     /// Size of the log on disk, in bytes.
@@ -105,10 +119,15 @@ impl<S: Storage> Maintenance<S> {
             put_was_refused: false,
             full_since: None,
             needs_margin: false,
+            history_growth: HistoryGrowth::default(),
+            has_dropped_history: false,
+            flush_exceeds_quota: false,
+            log_exceeds_quota: false,
             auto_compaction: AutoCompaction::default(),
             unwritten: None,
             flush_has_failed: false,
             flushed_at: now,
+            flushed_hash: None,
             flush_is_wanted: false,
             log_bytes: 0,
             retention: LogRetention::default(),
@@ -124,14 +143,15 @@ impl<S: Storage> Maintenance<S> {
             self.needs_margin = true;
         }
         let used_bytes = self.log_bytes + self.engine.disk_bytes();
-        self.space = measure(disks, RESERVE_BYTES, used_bytes, self.needs_margin);
+        let exceeds_quota = self.flush_exceeds_quota || self.log_exceeds_quota;
+        self.space = measure(disks, used_bytes, self.needs_margin, exceeds_quota);
         if self.space.disk.full {
             self.full_since.get_or_insert(now);
         } else {
             self.full_since = None;
             self.needs_margin = false;
+            self.history_growth = HistoryGrowth::default();
         }
-        self.space.drops_history = self.has_been_full_for(FULL_AGE, now);
     }
 
     fn has_been_full_for(&self, duration: Duration, now: Duration) -> bool {
@@ -214,7 +234,7 @@ impl<S: Storage, R> Replica<S, R> {
     }
 
     fn flush_is_due(&self, host: &impl Host<S, R>) -> bool {
-        let Maintenance { space, flushed_at, flush_is_wanted, .. } = self.maintenance;
+        let Maintenance { flushed_at, flush_is_wanted, .. } = self.maintenance;
         let age = self.now - flushed_at;
         // The last flush has found no space, and is repeated after a pause.
         if self.maintenance.unwritten.is_some() {
@@ -233,7 +253,10 @@ impl<S: Storage, R> Replica<S, R> {
         if state.must_flush() || (state.should_flush() && self.has_flush_slot()) {
             return true;
         }
-        if age >= FLUSH_AGE_MAX {
+        let is_idle = self.maintenance.flushed_hash == Some(state.hash())
+            && state.durable_oldest_revision() >= state.oldest_revision();
+        let age_max = if is_idle { IDLE_FLUSH_AGE } else { FLUSH_AGE_MAX };
+        if age >= age_max {
             return true;
         }
         // Many deletes count too, because a flush finds all gaps of keys, which scans can then skip.
@@ -242,8 +265,10 @@ impl<S: Storage, R> Replica<S, R> {
         {
             return true;
         }
-        // On a full disk, a flush frees space as long as there is history to drop.
-        space.drops_history && age >= FULL_AGE && state.oldest_revision() < state.revision()
+        // Only after a flush can the log and the engine free the space of these changes.
+        self.maintenance.has_been_full_for(FULL_AGE, self.now)
+            && age >= FULL_AGE
+            && state.buffer_bytes() > 0
     }
 
     /// Returns whether the current slot belongs to this node: see [`FLUSH_SLOT_MS`]. The slots follow the wall clock, so the voters
@@ -266,11 +291,15 @@ impl<S: Storage, R> Replica<S, R> {
 
         let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
         // Dropping the history affects only this node.
-        if maintenance.space.drops_history || host.has_bug(Bug::HistoryDropped) {
+        if std::mem::take(&mut maintenance.has_dropped_history) || host.has_bug(Bug::HistoryDropped)
+        {
             state.drop_history();
             if let Some(frozen) = &mut maintenance.unwritten {
                 frozen.drop_history();
             }
+        }
+        if maintenance.unwritten.is_none() {
+            maintenance.flushed_hash = Some(state.hash());
         }
         // The engine must get the buffers in their order, so that of a failed flush comes first.
         let frozen = maintenance.unwritten.take().or_else(|| state.freeze());
@@ -282,11 +311,39 @@ impl<S: Storage, R> Replica<S, R> {
         host.start(Job::Storage(StorageJob::Flush { frozen, engine, unmerged_bytes_max }));
     }
 
+    /// Stores a measurement, and drops the history if it would otherwise use up the reserve.
+    fn disks_measured(&mut self, mut disks: Vec<Capacity>) {
+        let history_bytes = self.read_state().history_bytes();
+        let maintenance = &mut self.maintenance;
+        let buffer_bytes = self.buffer_bytes as u64;
+        let data_bytes = maintenance.engine.disk_bytes() + buffer_bytes;
+        for disk in &mut disks {
+            disk.store_bytes = store_bytes(maintenance.log_bytes, data_bytes);
+        }
+        maintenance.measured(&disks, self.now);
+
+        let Some(&engine_disk) = disks.last().filter(|_| maintenance.space.disk.full) else {
+            return;
+        };
+        let unwritten_bytes = if maintenance.flush_has_failed { buffer_bytes } else { 0 };
+        // The history cannot take more of the disk than the whole store.
+        let history_bytes = history_bytes.min(data_bytes);
+        let exhausts =
+            maintenance.history_growth.exhausts(engine_disk, history_bytes, unwritten_bytes);
+        if exhausts && maintenance.has_been_full_for(LASTING_FULL_AGE, self.now) {
+            let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
+            state.drop_history();
+            maintenance.space.history_dropped_before = Some(state.oldest_revision());
+            maintenance.has_dropped_history = true;
+            maintenance.flush_is_wanted = true;
+        }
+    }
+
     /// Handles the result of a storage job.
     pub(crate) fn storage_done(&mut self, done: StorageDone<S>, host: &mut impl Host<S, R>) {
         match done {
             StorageDone::Measured(disks) => {
-                self.maintenance.measured(&disks, self.now);
+                self.disks_measured(disks);
                 host.measured(&self.maintenance.space);
             }
             StorageDone::SegmentMade(Some(segment)) => {
@@ -300,13 +357,15 @@ impl<S: Storage, R> Replica<S, R> {
             // The disk was too full to delete the segment. The next [`LogRequest::Keep`] makes the
             // log return this job again.
             StorageDone::SegmentRemoved(None) => self.maintenance.retention.repeat_request(),
-            StorageDone::NotFlushed(frozen) => {
+            StorageDone::NotFlushed { frozen, exceeds_quota } => {
+                self.maintenance.flush_exceeds_quota = exceeds_quota;
                 let other = self.maintenance.unwritten.replace(frozen);
                 assert!(other.is_none(), "only one flush runs at a time");
                 self.maintenance.flush_has_failed = true;
             }
             StorageDone::Flushed(frozen) => {
                 self.maintenance.flush_has_failed = false;
+                self.maintenance.flush_exceeds_quota = false;
                 let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
                 let flushed = state.finish_flush(frozen);
                 self.buffer_bytes = state.buffer_bytes();

@@ -214,24 +214,15 @@ impl<S: Storage, R> Replica<S, R> {
         {
             return Err(Ending::Stopped);
         }
-        if self.events.is_empty() || self.is_blocked() {
-            return Ok(());
+        let has_events = !self.events.is_empty() && !self.is_blocked();
+        if has_events || self.has_entries_to_apply() {
+            self.run_core(host)?;
         }
-        self.run_core(host)
-    }
-
-    /// Applies the entries of the recovered log that are known to be committed. The host calls this before it
-    /// serves reads, which would otherwise miss these entries until the first turn.
-    ///
-    /// # Errors
-    /// Returns an error if the replica has ended. The caller must drop it then.
-    pub fn replay(&mut self, now: Now, host: &mut impl Host<S, R>) -> Result<(), Ending> {
-        (self.now, self.wall_ms) = (now.monotonic, now.wall_ms);
-        self.run_core(host)
+        self.apply_further_slices(host)
     }
 
     /// Passes the waiting events to the consensus core, and carries out its effects.
-    fn run_core(&mut self, host: &mut impl Host<S, R>) -> Result<(), Ending> {
+    pub(crate) fn run_core(&mut self, host: &mut impl Host<S, R>) -> Result<(), Ending> {
         let time = self.batch_time(host);
         let mut effects = Vec::new();
         self.core.handle(self.events.drain(..), time, &mut effects);
@@ -304,6 +295,7 @@ impl<S: Storage, R> Replica<S, R> {
 
     fn log_done(&mut self, done: LogDone<S::Disk>, host: &mut impl Host<S, R>) {
         (self.log_is_full, self.maintenance.log_bytes) = (done.is_full, done.bytes);
+        self.maintenance.log_exceeds_quota = done.exceeds_quota;
         if std::mem::replace(&mut self.log_first_index, done.first_index) != done.first_index {
             let durable = self.state.read().unwrap_or_else(PoisonError::into_inner).durable();
             assert!(
@@ -315,6 +307,9 @@ impl<S: Storage, R> Replica<S, R> {
         // On a full disk, the job that creates a log segment in advance is dropped. The log returns
         // it again later.
         let make_segment = done.make_segment.filter(|_| !self.space().disk.full);
+        // The log keeps up to four segments, and they never shrink. So they may only grow into half of the space for puts.
+        let segment_bytes_max = self.space().available_bytes / 8;
+        let make_segment = make_segment.map(|job| job.limit_growth(segment_bytes_max));
         let jobs = make_segment.map(StorageJob::MakeSegment).into_iter();
         let jobs = jobs.chain(done.remove_segment.map(StorageJob::RemoveSegment));
         for job in jobs.chain(done.released.into_iter().map(StorageJob::FreeSegment)) {
@@ -358,6 +353,8 @@ impl<S: Storage, R> Replica<S, R> {
         }
         self.events.push(Event::Tick);
         self.next_tick = next_tick;
+        let leader = self.core.leadership().leader;
+        self.core.set_short_retries(leader.is_some_and(|id| host.has_two_lanes(id)));
         self.advance_leases(host);
         if self.log_is_full {
             host.start(Job::Log(LogRequest::Retry));

@@ -72,6 +72,11 @@ impl Fatal {
     pub fn is_full(&self) -> bool {
         matches!(self, Self::Engine(error) if error.is_full())
     }
+
+    /// Returns whether the disk counts as [full](Self::is_full) because of a disk quota.
+    pub fn exceeds_quota(&self) -> bool {
+        matches!(self, Self::Engine(EngineError::Io(error)) if error.kind() == std::io::ErrorKind::QuotaExceeded)
+    }
 }
 
 /// The reason why a read failed.

@@ -269,13 +269,13 @@ impl<E: Engine> State<E> {
         self.tables.meta.history.end_of_gap(revision).unwrap_or(revision)
     }
 
-    /// Drops the history before the compaction mark, or else the older half of the history.
-    pub fn shorten_history(&mut self) {
+    /// Drops the history before the compaction mark, or else the oldest fraction `1 / part` of the history.
+    pub fn shorten_history(&mut self, part: u64) {
         let oldest = self.oldest_revision();
         self.drop_compacted_history();
         if self.oldest_revision() == oldest {
-            match self.tables.meta.history.middle() {
-                Some(middle) => self.tables.meta.history.drop_before(middle),
+            match self.tables.meta.history.end_of_oldest(part) {
+                Some(end) => self.tables.meta.history.drop_before(end),
                 None => self.tables.meta.drop_history(),
             }
         }
@@ -350,7 +350,9 @@ impl<E: Engine> State<E> {
     /// Returns the time of the lease clock after `ahead_ms`, and the leases that expire after `after_ms` and up to that
     /// time. Omits client sessions. `now` is the clock of [`State::set_applied_at`].
     pub fn leases_expiring(&self, after_ms: u64, ahead_ms: u64, now: Duration) -> (u64, Vec<u64>) {
-        self.tables.leases.expiring(after_ms, ahead_ms, now)
+        let leases = &self.tables.leases;
+        let passed_ms = leases.passed_ms(self.applied_term(), now, Duration::ZERO);
+        leases.expiring(after_ms, passed_ms + ahead_ms)
     }
 
     /// Returns whether a lease has ended, but still has keys.

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use remex_input::hint::NodeOption::{DataDir, PeerListen};
 use remex_input::lookup::Inaccessible;
+use remex_input::resource::Exhausted;
 use thiserror::Error;
 
 /// Why a node could not start. Each message is one line that ends with a solution.
@@ -68,6 +69,9 @@ impl From<Inaccessible> for OpenError {
 fn describe_unusable(path: &Path, source: &std::io::Error) -> String {
     if source.get_ref().is_some_and(|inner| inner.is::<Inaccessible>()) {
         return source.to_string();
+    }
+    if let Some(exhausted) = Exhausted::at(path, source) {
+        return format!("cannot use the data directory {}: {source}: {exhausted}", path.display());
     }
     format!(
         "cannot use the data directory {}: {source}; check its owner and permissions, and the \

@@ -1,5 +1,5 @@
 //! Check: every node has the settings that the log contains. History stays readable within the limits
-//! of these settings, whatever the clocks of the leaders show. Only an import or a full disk may remove
+//! of these settings, whatever the clocks of the leaders show. Only an import may remove
 //! history earlier.
 //!
 //! The check does not compute sizes. So any history may be removed while its size is limited.

@@ -114,9 +114,6 @@ impl SimulatedHost<'_> {
         if let StorageJob::Flush { .. } = job {
             let state = self.state.read().unwrap_or_else(PoisonError::into_inner);
             checked = process.record_flush(state.buffer_bytes(), env);
-            if process.disk_full {
-                env.checks.history.dropped(state.revision());
-            }
         }
         let after_us = duration(&job, env);
         process.schedule(after_us, NodeEvent::Storage(Box::new(job)), env);
@@ -193,12 +190,15 @@ impl Host<SimulatedStorage, Requester> for SimulatedHost<'_> {
                     Ok(())
                 }
                 Message::Raft(raft) => check_size(raft, env),
-                Message::ReadResponse { .. } => Ok(()),
+                Message::ReadResponse { .. }
+                | Message::Busy { .. }
+                | Message::Receiving { .. }
+                | Message::Resigned { .. } => Ok(()),
             };
             let mut out = Vec::with_capacity(128);
             message.encode(&mut out);
             let (from, machine) = (process.machine, env.node_ids.machine(to));
-            process.outbox.push((to, out.into()));
+            process.outbox.push((to, message.lane(), out.into()));
             env.print(|| format!("n{from} -> n{machine} {message:?}"));
             self.check(paced);
         }
@@ -206,11 +206,19 @@ impl Host<SimulatedStorage, Requester> for SimulatedHost<'_> {
     }
 
     fn deliver(&mut self) {
-        for (to, bytes) in std::mem::take(&mut self.process.outbox) {
-            self.process.transmit(to, bytes, self.env);
+        for (to, lane, bytes) in std::mem::take(&mut self.process.outbox) {
+            self.process.transmit(to, lane, bytes, self.env);
         }
         self.hub.wake();
         hub::schedule(self.hub, self.process.machine, self.env);
+    }
+
+    fn has_two_lanes(&self, _: NodeId) -> bool {
+        self.env.settings.short_retries
+    }
+
+    fn has_time_left(&self) -> bool {
+        self.env.settings.disk.read_us_max == 0
     }
 
     fn applied(&mut self, applied: &AppliedEntry) {

@@ -73,12 +73,6 @@ impl Running {
         self.state().applied()
     }
 
-    /// Whether the node has old revisions.
-    pub(crate) fn has_history(&self) -> bool {
-        let state = self.state();
-        state.oldest_revision() < state.revision()
-    }
-
     /// Handles a client request.
     pub(crate) fn request(
         &mut self,
@@ -195,11 +189,15 @@ impl Running {
             return Ok(());
         }
         self.process.turn_due = false;
-        let has_inputs = !self.process.inputs.is_empty() && !self.replica.is_blocked();
-        if !has_inputs && self.process.urgent.is_empty() {
+        if !self.has_work() && self.process.urgent.is_empty() {
             return Ok(());
         }
         self.take_turn(wall_ms, env)
+    }
+
+    fn has_work(&self) -> bool {
+        let has_inputs = !self.process.inputs.is_empty() && !self.replica.is_blocked();
+        has_inputs || self.replica.has_entries_to_apply()
     }
 
     /// Calls `Replica::turn`, and checks the result.
@@ -220,6 +218,7 @@ impl Running {
         inputs.append(&mut self.process.urgent);
         env.trace.record([inputs.len() as u64]);
         let lost_peer = self.lost_peer(&inputs);
+        let applied_before = self.core().applied();
         let now = Now { monotonic, wall_ms };
         let mut host = SimulatedHost {
             process: &mut self.process,
@@ -237,7 +236,10 @@ impl Running {
         }
         done.map_err(|ending| self.explain_ending(ending, env))?;
         self.write_log(env);
-        if !self.process.inputs.is_empty() && !self.replica.is_blocked() {
+        if self.core().applied() > applied_before {
+            self.wait_for_reads(env);
+        }
+        if self.has_work() {
             self.process.wake(env);
         }
         if ticks {

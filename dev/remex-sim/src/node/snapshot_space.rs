@@ -34,7 +34,7 @@ impl Files {
         let free_bytes = if self.is_full { 0 } else { self.free_bytes.unwrap_or(DISK_BYTES) };
         let outgoing_bytes = self.outgoing.as_ref().map_or(0, |outgoing| outgoing.info.bytes);
         let free_bytes = free_bytes.saturating_sub(SCALE * outgoing_bytes);
-        Capacity { total_bytes: DISK_BYTES, free_bytes }
+        Capacity::new(DISK_BYTES, free_bytes)
     }
 
     /// Returns the maximum length of a new snapshot, or `None` if the node creates no snapshot.

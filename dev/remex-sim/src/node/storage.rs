@@ -371,7 +371,7 @@ impl Running {
         }
         let Some(done) = done else { return Ok(()) };
         if is_flush {
-            self.process.flushes.is_refused = matches!(done, StorageDone::NotFlushed(_));
+            self.process.flushes.is_refused = matches!(done, StorageDone::NotFlushed { .. });
         }
         let coverage = &mut env.coverage;
         match &done {
@@ -380,7 +380,7 @@ impl Running {
                 coverage.flushes_with_value_files +=
                     u64::from(self.storage.files().engine.has_value_files());
             }
-            StorageDone::NotFlushed(_) => coverage.flushes_without_space += 1,
+            StorageDone::NotFlushed { .. } => coverage.flushes_without_space += 1,
             StorageDone::SegmentMade(Some(_)) => coverage.spare_segments += 1,
             StorageDone::SegmentRemoved(Some(_)) => coverage.segments_removed += 1,
             StorageDone::SegmentMade(None)

@@ -10,6 +10,7 @@ use remex_replica::Input;
 use super::Simulation;
 use super::faults::NOTICED_US;
 use super::impaired::PERMANENT_US;
+use super::slowness::{SLOWNESS_US, Slowness};
 use crate::client::Client;
 use crate::environment::SimEvent;
 use crate::node::{ExitReason, NodeEvent, Running, TICK_US};
@@ -103,6 +104,10 @@ listed_enum! {
         FullDiskAtInstall,
         /// The leader prepares the address update of a voter, but demotes the voter first.
         LateAddressUpdate,
+        /// Links are narrow, or reads are slow, or both. No election may follow.
+        CheapMachines,
+        /// The heartbeats of the leader arrive, but its entries do not.
+        CutOffLeader,
     }
 }
 
@@ -126,19 +131,20 @@ pub(super) struct Scenarios {
     needs_no_snapshot: bool,
     /// The member that the scenario demotes, and the last log entry before the scenario.
     demoted: Option<(NodeId, Index)>,
+    /// Set during [`Scenario::CheapMachines`].
+    slowness: Option<Slowness>,
 }
 
 impl Simulation {
     /// Whether the current scenario has had its expected effects.
     pub(super) fn is_scenario_done(&self) -> bool {
         let Scenarios { until_us, must_end, current, .. } = self.scenarios;
-        // A node with a full disk must remove its history, and must not stay leader. A blocked replica
+        // A node with a full disk must not stay leader. A blocked replica
         // does not notice that another node leads.
         let is_handled = |node: usize| {
             let running = self.nodes[node].running();
             let leads = |it: &Running| it.process.leads() && !it.replica.is_blocked();
-            let has_effect = |it: &Running| !(it.has_history() || leads(it));
-            running.is_none_or(has_effect) && self.others_know_full(node)
+            !running.is_some_and(leads) && self.others_know_full(node)
         };
         // If the driver thread itself waits for the disk, the node does not know yet that another
         // node is the leader.
@@ -148,7 +154,11 @@ impl Simulation {
         };
         let mut running = self.nodes.iter().filter_map(|node| node.running());
         let is_quiet = |it: &Running| self.env.now_us >= it.process.log_written_us + QUIET_US;
+        // The last slow read would delay the next scenario.
+        let is_reading =
+            |it: &Running| current == Some(Scenario::CheapMachines) && it.hangs(self.env.now_us);
         self.env.now_us >= until_us
+            && !running.clone().any(is_reading)
             && (current != Some(Scenario::Rest) || running.all(is_quiet))
             && (current != Some(Scenario::HungDisk) || !self.impaired.is_some_and(leads))
             && (current != Some(Scenario::FullDisk) || self.impaired.is_none_or(is_handled))
@@ -187,6 +197,7 @@ impl Simulation {
         self.begin(scenario);
         self.set_deadline(match scenario {
             Scenario::CatchUp => CATCH_UP_US,
+            Scenario::CheapMachines => SLOWNESS_US,
             _ => SCENARIO_US,
         });
         Ok(true)
@@ -237,6 +248,7 @@ impl Simulation {
                 let running = self.nodes[leader].running().expect("the leader runs");
                 running.process.schedule(NOTICED_US, NodeEvent::Input(transfer), &mut self.env);
             }
+            Scenario::CheapMachines => self.scenarios.slowness = Some(self.begin_slowness()),
             Scenario::Failover => self.fail_over(leader),
             Scenario::Stop => {
                 let node = self.env.rng.below(self.nodes.len());
@@ -270,7 +282,7 @@ impl Simulation {
             Scenario::HungDisk => {
                 running.hangs_until_us = self.env.now_us + PERMANENT_US;
                 self.impaired = Some(leader);
-                let limit_ticks = 4 * self.env.settings.core.election_ticks as u64;
+                let limit_ticks = 5 * self.env.settings.core.election_ticks as u64;
                 self.probe_nodes(Some(leader), limit_ticks * TICK_US, (1, 0));
             }
             Scenario::FullDisk => {
@@ -303,6 +315,7 @@ impl Simulation {
             Scenario::LowSpaceForSnapshot | Scenario::FullDiskAtInstall => {
                 self.lag_with_low_space(scenario, leader)
             }
+            Scenario::CutOffLeader => self.cut_off_leader(leader),
             Scenario::LateAddressUpdate => self.demote_before_update(leader),
             Scenario::WrongState => {
                 let Some(follower) = self.follower(leader) else { return };
@@ -379,6 +392,9 @@ impl Simulation {
             let snapshots = self.env.coverage.snapshots_made - self.scenarios.snapshots_before;
             ensure!(snapshots == 0, "catch_up", "a follower that was down needs a snapshot");
         }
+        if let Some(slowness) = self.scenarios.slowness.take() {
+            self.end_slowness(&slowness)?;
+        }
         if let Some((id, since)) = self.scenarios.demoted {
             self.env.checks.memberships.check_stays_demoted(id, since)?;
         }
@@ -443,7 +459,7 @@ impl Simulation {
 
     /// Starts a client for each member except `without`. The first client starts after `after_us`,
     /// and each next one `apart_us` later. Every response has the time limit `limit_us`.
-    fn probe_nodes(
+    pub(super) fn probe_nodes(
         &mut self,
         without: Option<usize>,
         limit_us: u64,

@@ -163,8 +163,7 @@ impl Node {
         Ok(())
     }
 
-    /// Starts the node with a maximum file size (`ulimit -f`). The kernel kills the process when it
-    /// writes beyond the limit.
+    /// Starts the node with a maximum file size (`ulimit -f`). A write beyond the limit fails.
     ///
     /// # Errors
     /// See [`Node::start`].

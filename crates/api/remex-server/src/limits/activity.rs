@@ -8,15 +8,23 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use remex_input::memory;
 use tokio::sync::{Notify, Semaphore};
 
 use super::budget::Budget;
 
-/// A client is slow if the server has had unsent responses for it during this whole time.
-const UNSENT_TIME_MAX: Duration = Duration::from_millis(500);
+/// A client that reads or sends `bytes` within `time` is not slow, however long its response or its body is. Otherwise, it is
+/// slow at the latest when the server has had unsent responses for it during this whole time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Speed {
+    bytes: u64,
+    time: Duration,
+}
 
-/// A client that reads or sends this much within [`UNSENT_TIME_MAX`] is not slow, however long its response or its body is.
-const PROGRESS_BYTES: u64 = 1024 * 1024;
+const USUAL_SPEED: Speed = Speed { bytes: 1024 * 1024, time: Duration::from_millis(500) };
+
+/// With a low memory limit, an ordinary load exhausts the budget. So only a client that has almost stopped is slow.
+const LOW_MEMORY_SPEED: Speed = Speed { bytes: 64 * 1024, time: Duration::from_secs(3) };
 
 /// The start of a long body counts as progress. It has arrived while the request has waited for memory, so the client has had no
 /// chance to show its speed.
@@ -38,6 +46,7 @@ pub(crate) enum Admission {
 pub(crate) struct Activity {
     pub(crate) admission: Admission,
     opened: Instant,
+    speed_min: Speed,
     /// Time from the start of the connection until its last request began, in microseconds.
     last_request_us: AtomicU64,
     /// Whether the last request stops if its client disconnects.
@@ -60,7 +69,7 @@ pub(crate) struct Activity {
     /// Whether the client has closed its sending side while a request was in progress.
     has_input_ended: AtomicBool,
     written_bytes: AtomicU64,
-    /// Time from the start of the connection until which its progress counts, in microseconds. See [`PROGRESS_BYTES`].
+    /// Time from the start of the connection until which its progress counts, in microseconds. See [`Speed`].
     fast_until_us: AtomicU64,
     /// Number of request bodies whose next bytes have not arrived yet.
     waiting_bodies: AtomicUsize,
@@ -80,6 +89,11 @@ impl Activity {
         Self {
             admission,
             opened: Instant::now(),
+            speed_min: if memory::limit_bytes().is_some_and(|bytes| bytes < memory::AMPLE_BYTES) {
+                LOW_MEMORY_SPEED
+            } else {
+                USUAL_SPEED
+            },
             last_request_us: AtomicU64::new(0),
             stops_with_client: AtomicBool::new(false),
             paused_until_us: AtomicU64::new(0),
@@ -177,7 +191,7 @@ impl Activity {
         let (count, since) = *self.unsent();
         let is_fast =
             self.since_opened_us(Instant::now()) < self.fast_until_us.load(Ordering::Relaxed);
-        !is_fast && (self.is_blocked() || (count > 0 && since.elapsed() > UNSENT_TIME_MAX))
+        !is_fast && (self.is_blocked() || (count > 0 && since.elapsed() > self.speed_min.time))
     }
 
     /// Counts a response with reserved memory until [`Self::end_response`].
@@ -234,7 +248,7 @@ impl Activity {
         let Some(bytes @ 1..) = bytes else { return };
         self.is_active.store(true, Ordering::Relaxed);
         if self.written_bytes.fetch_add(bytes as u64, Ordering::Relaxed) + bytes as u64
-            >= PROGRESS_BYTES
+            >= self.speed_min.bytes
         {
             self.record_progress(Instant::now());
         }
@@ -244,14 +258,23 @@ impl Activity {
     pub(crate) fn record_body(&self, before: usize, bytes: usize) {
         let after = before + bytes;
         let has_started = before < BODY_START_BYTES && after >= BODY_START_BYTES;
-        if has_started || after as u64 / PROGRESS_BYTES > before as u64 / PROGRESS_BYTES {
+        if has_started || after as u64 / self.speed_min.bytes > before as u64 / self.speed_min.bytes
+        {
+            self.record_progress(Instant::now());
+        }
+    }
+
+    /// Records that a request has got memory. With a low memory limit, its client gets time to show its speed.
+    pub(crate) fn record_reservation(&self) {
+        if self.speed_min == LOW_MEMORY_SPEED {
             self.record_progress(Instant::now());
         }
     }
 
     fn record_progress(&self, now: Instant) {
         self.written_bytes.store(0, Ordering::Relaxed);
-        self.fast_until_us.store(self.since_opened_us(now + UNSENT_TIME_MAX), Ordering::Relaxed);
+        self.fast_until_us
+            .store(self.since_opened_us(now + self.speed_min.time), Ordering::Relaxed);
     }
 
     /// Counts a new stream. Returns whether it is the only one.
@@ -310,6 +333,24 @@ mod tests {
         activity.record_progress(Instant::now() + Duration::from_secs(3600));
         activity.record_write(None);
         assert!(!activity.is_slow());
+    }
+
+    #[test]
+    fn little_progress_is_enough_with_a_low_memory_limit() {
+        let events: [fn(&Activity); 3] = [
+            Activity::record_reservation,
+            |it| it.record_write(Some(70_000)),
+            |it| it.record_body(100_000, 70_000),
+        ];
+        for event in events {
+            let is_progress = |speed_min| {
+                let activity =
+                    Activity { speed_min, ..Activity::new(Admission::All, Budget::new(1)) };
+                event(&activity);
+                activity.fast_until_us.load(Ordering::Relaxed) > 0
+            };
+            assert_eq!([USUAL_SPEED, LOW_MEMORY_SPEED].map(is_progress), [false, true]);
+        }
     }
 
     #[test]

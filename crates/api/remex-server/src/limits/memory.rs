@@ -17,6 +17,7 @@ use bytes::Bytes;
 use futures_util::FutureExt;
 use http::request::Parts;
 use http_body::{Frame, SizeHint};
+use remex_input::memory;
 use remex_model::{Error, ErrorCode, Metric};
 use tokio::sync::{Mutex, Notify, OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 use tokio::time::{timeout, timeout_at};
@@ -80,8 +81,8 @@ impl RequestMemory {
         Self {
             budget: Budget::new(max),
             short_heads: Arc::new(Semaphore::new(SHORT_HEADS_BYTES_MAX)),
-            long_heads: Arc::new(Semaphore::new(LONG_HEADS_BYTES_MAX)),
-            unread: Budget::new(UNREAD_BYTES_MAX),
+            long_heads: Arc::new(Semaphore::new(memory::scale(LONG_HEADS_BYTES_MAX))),
+            unread: Budget::new(memory::scale(UNREAD_BYTES_MAX)),
             waiting: AtomicU64::new(0),
             exhausted: Notify::new(),
             shares: Shares::default(),
@@ -228,6 +229,7 @@ impl RequestMemory {
         own: SemaphorePermit<'_>,
         shared: SemaphorePermit<'_>,
     ) -> Reservation {
+        connection.record_reservation();
         let mut reservation = self.empty(connection);
         (reservation.own_bytes, reservation.shared_bytes) =
             (own.num_permits(), shared.num_permits());

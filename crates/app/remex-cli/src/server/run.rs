@@ -49,6 +49,8 @@ const LAST_REQUESTS_MAX: Duration = Duration::from_secs(2);
 const STOP_MAX: Duration = Duration::from_millis(9_500);
 /// Maximum number of threads for requests, if `--worker-threads` is not given.
 const WORKER_THREADS_MAX: usize = 4;
+/// Number of further threads that a node needs: for Raft, its log, background work, and a few reads.
+const NODE_THREADS: usize = 12;
 
 /// Options for running a node with the command line of `remex serve`, or with that of another store
 /// (`remex as`).
@@ -77,10 +79,8 @@ pub(crate) fn run(flags: Flags, mut options: RunOptions, globals: &Globals) -> R
         server.add_etcd(etcd);
     }
     let color = output::is_colored(globals.color);
-    let (logs, log_queue) =
-        Logs::start(&server.log_level, server.log_format, color).map_err(|error| {
-            Failure::new(Exit::Failure, format!("cannot start the thread for the log: {error}"))
-        })?;
+    let (logs, log_queue) = Logs::start(&server.log_level, server.log_format, color)
+        .map_err(|error| runtime::no_thread(&error))?;
     let result = run_server(&layers, &server, logs, options, globals.quiet);
     // If standard error is blocked, printing the failure would block the exit.
     match log_queue.flush() {
@@ -115,6 +115,8 @@ fn run_server(
         // One CPU core is left for the thread that runs Raft.
         cores.saturating_sub(1).clamp(1, WORKER_THREADS_MAX)
     });
+    runtime::log_memory_limit();
+    runtime::check_threads(workers + NODE_THREADS).map_err(|failure| logged(failure, format))?;
     let mut builder = Builder::new_multi_thread();
     // Before a worker sleeps, it lets other threads run, so that it wakes up once for several requests.
     builder.worker_threads(workers).on_thread_park(std::thread::yield_now).enable_all();

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::Duration;
 
-use remex_testkit::cluster::{Cluster, Node, TEST_TIMEOUT};
+use remex_testkit::cluster::{Cluster, Node};
 use remex_testkit::wait;
 
 use crate::cluster::{
@@ -116,7 +116,10 @@ fn interrupt_transfers(wanted: usize) -> usize {
             cluster.node(sender).start().unwrap();
         } else {
             cluster.node(lagging).start_with_file_limit(FILE_LIMIT_KIB).unwrap();
-            cluster.node(lagging).wait_exit(TEST_TIMEOUT).unwrap();
+            let logs = cluster.nodes()[lagging].logs();
+            let has_failed = || logs.stderr().unwrap()[log_length..].contains("File too large");
+            wait::until("a write beyond the limit", has_failed);
+            cluster.node(lagging).kill().unwrap();
             cuts += usize::from(
                 received_bytes(&cluster.nodes()[lagging]).is_some_and(|bytes| bytes > 0),
             );

@@ -46,6 +46,11 @@ impl Mount {
         Self { path: path.to_owned(), image: Some(image) }
     }
 
+    /// Changes options of the mounted file system, such as the size of a tmpfs.
+    pub(crate) fn set_options(&self, options: &str) {
+        run("mount", &["-o", &format!("remount,{options}"), text(&self.path)]).unwrap();
+    }
+
     pub(crate) fn image(&self) -> &Path {
         self.image.as_ref().expect("the file system is ext4")
     }

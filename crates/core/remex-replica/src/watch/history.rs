@@ -101,7 +101,12 @@ impl<S: Signal> HistoryReader<S> {
             let mut changes = copy(changes[0].revision, changes.iter(), has_previous);
             let bytes = changes.bytes();
             let has_memory = bytes <= options.buffer_bytes_max
-                || lock(&self.hub.large_revisions).share(&mut changes, bytes, ranges);
+                || lock(&self.hub.large_revisions).share(
+                    &mut changes,
+                    bytes,
+                    ranges,
+                    options.large_bytes_max,
+                );
             has_memory.then_some(changes)
         });
         Ok(Some(HistoryPage { after, through: page.through, history: history.collect(), newest }))

@@ -4,9 +4,6 @@ use std::sync::{Arc, Weak};
 
 use remex_model::{ExtendedChanges, KeyRange, Record, Revision, RevisionChanges};
 
-/// Maximum size of all large revisions that watchers keep in memory.
-const BYTES_MAX: usize = 256 << 20;
-
 /// The large revisions in memory, with their sizes.
 #[derive(Debug, Default)]
 pub(super) struct LargeRevisions(Vec<Known>);
@@ -47,6 +44,7 @@ impl LargeRevisions {
         changes: &mut ExtendedChanges,
         bytes: usize,
         ranges: &[KeyRange],
+        bytes_max: usize,
     ) -> bool {
         self.0.retain(|known| known.released.strong_count() > 0);
         let mut known = self.0.iter_mut().filter_map(|known| Some((known.upgrade()?, known)));
@@ -54,7 +52,7 @@ impl LargeRevisions {
             (*changes, known.ranges) = (equal, ranges.to_vec());
             return true;
         }
-        let has_memory = self.0.iter().map(|known| known.bytes).sum::<usize>() < BYTES_MAX;
+        let has_memory = self.0.iter().map(|known| known.bytes).sum::<usize>() < bytes_max;
         if has_memory {
             let previous = changes.previous.as_ref().map(Arc::downgrade);
             self.0.push(Known {
@@ -82,10 +80,10 @@ mod tests {
         };
         let (mut large, [mut first, mut equal, mut other]) =
             (LargeRevisions::default(), [2, 2, 3].map(create));
-        assert!(large.share(&mut first, BYTES_MAX, &[]) && large.share(&mut equal, BYTES_MAX, &[]));
+        assert!(large.share(&mut first, 9, &[], 9) && large.share(&mut equal, 9, &[], 9));
         assert!(Arc::ptr_eq(&first.released, &equal.released));
-        assert!(!large.share(&mut other, 1, &[]));
+        assert!(!large.share(&mut other, 1, &[], 9));
         drop((first, equal));
-        assert!(large.share(&mut other, 1, &[]));
+        assert!(large.share(&mut other, 1, &[], 9));
     }
 }

@@ -47,6 +47,8 @@ pub struct Options {
     /// Maximum size of the changes that wait for one watcher. A watcher that reads too slowly continues with
     /// the stored history. A larger revision is shared by all watchers, and counts as half of this size.
     pub buffer_bytes_max: usize,
+    /// Maximum size of all larger revisions that watchers keep in memory.
+    pub large_bytes_max: usize,
     /// Number of changes that a watcher reads from the history at a time. Writes wait during the read.
     pub page_changes: usize,
     /// A random number that clients do not know. It keeps the tree of the watched ranges balanced.
@@ -61,6 +63,7 @@ impl Options {
         Self {
             queue_bytes_max: 16 << 20,
             buffer_bytes_max: 64 << 10,
+            large_bytes_max: 256 << 20,
             page_changes: 64,
             seed,
             bug: None,

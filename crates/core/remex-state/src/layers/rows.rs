@@ -66,6 +66,9 @@ pub(crate) const MIRROR: u8 = 16;
 /// No row of the engine before this key expires.
 pub const FIRST_EXPIRING_ROW: &[u8] = &[HISTORY];
 
+/// The rows of the engine that hold the history.
+pub const HISTORY_ROWS: std::ops::Range<&[u8]> = &[HISTORY]..&[REQUESTS];
+
 /// The key of the row `forgotten`.
 pub(crate) const FORGOTTEN: [u8; 2] = [META, 0];
 

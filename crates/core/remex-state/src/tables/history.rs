@@ -187,10 +187,14 @@ impl History {
         self.marks.range(..end).next_back().unwrap_or(&self.oldest)
     }
 
-    /// Returns the first marked revision after which at most half of the readable history remains.
-    pub(crate) fn middle(&self) -> Option<Revision> {
-        let half = self.sizes().0 / 2;
-        self.marks.iter().find(|mark| self.bytes - mark.bytes <= half).map(|mark| mark.revision)
+    /// Returns the first marked revision before which at least the fraction `1 / part` of the readable history lies.
+    pub(crate) fn end_of_oldest(&self, part: u64) -> Option<Revision> {
+        let readable_bytes = self.sizes().0;
+        let kept_bytes = readable_bytes - readable_bytes.div_ceil(part.max(1));
+        self.marks
+            .iter()
+            .find(|mark| self.bytes - mark.bytes <= kept_bytes)
+            .map(|mark| mark.revision)
     }
 
     pub(crate) fn has_gaps(&self) -> bool {

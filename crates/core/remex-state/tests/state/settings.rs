@@ -40,7 +40,7 @@ fn small_disk_limits_history_despite_setting() {
 fn history_is_shortened_by_halves() {
     let mut state = busy_state(Options::default());
     let oldest = [(); 8].map(|()| {
-        state.shorten_history();
+        state.shorten_history(2);
         state.oldest_revision().get()
     });
     assert_eq!(oldest, [52, 77, 89, 95, 98, 100, 101, 101]);

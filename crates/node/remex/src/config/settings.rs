@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use remex_consensus::Config as CoreConfig;
 use remex_input::hint::NodeOption::{Heartbeat, Join, PeerTimeout, Wait};
+use remex_input::memory;
 use remex_log::{Options as LogOptions, Owner};
 use remex_model::{Limits, NodeId, SettingId, majority};
 
@@ -128,10 +129,10 @@ impl Config {
             connect_pause_max_ms: 1_000,
             segment_bytes: 64 * 1024 * 1024,
             log_keep_bytes: 64 * 1024 * 1024,
-            buffer_bytes: 32 * 1024 * 1024,
+            buffer_bytes: memory::scale(32 * 1024 * 1024),
             history_bytes: SettingId::HISTORY_BYTES.default_value(),
             history_age_ms: SettingId::HISTORY_AGE.default_value(),
-            pending_bytes_max: 256 * 1024 * 1024,
+            pending_bytes_max: memory::scale(256 * 1024 * 1024),
         }
     }
 

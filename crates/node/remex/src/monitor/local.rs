@@ -1,6 +1,5 @@
 //! The report of this node, with the findings about its disks, its clock and its history.
 
-use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -14,7 +13,7 @@ use remex_state::{HistoryLimit, ShortHistory};
 
 use super::checks::{Check, add_voter, critical_if, disk_hangs, rough_time};
 use super::report::NodeReport;
-use super::{Monitor, backups, refusals, security, views};
+use super::{Monitor, backups, refusals, resources, security, views};
 use crate::config::timeouts::{STUCK, millis};
 use crate::disk::probe::{SLOW_SYNC, TestedDisk};
 use crate::membership::parts::ReportSource;
@@ -121,8 +120,12 @@ fn check_disks(monitor: &Monitor, own: &MemberView, view: &ClusterView, report: 
         let cause = format!("A test write has waited {} s.", waited.as_secs());
         report.findings.push(disk_hangs(own, &cause, view));
     } else {
-        report.is_testing = disks.is_empty() || (waited > TEST_USUAL && slow.is_none());
-        if report.is_testing || disks.iter().any(|disk| disk.fastest_sync.is_none()) {
+        report.is_testing =
+            (disks.is_empty() && !probe.lacks_thread) || (waited > TEST_USUAL && slow.is_none());
+        if report.is_testing
+            || disks.is_empty()
+            || disks.iter().any(|disk| disk.fastest_sync.is_none())
+        {
             report.skipped.push(Check::DiskSpeed.name().to_owned());
         }
         report.findings.extend(slow);
@@ -130,7 +133,7 @@ fn check_disks(monitor: &Monitor, own: &MemberView, view: &ClusterView, report: 
     if disks.is_empty() || disks.iter().any(|disk| disk.capacity.is_none()) {
         report.skipped.push(Check::DiskSpace.name().to_owned());
     }
-    report.findings.extend(disks.iter().find_map(|disk| little_space(node, disk, own)));
+    report.findings.extend(resources::findings(node, disks, probe.lacks_thread, &own.name));
 }
 
 fn slow_disk(
@@ -158,40 +161,6 @@ fn slow_disk(
     );
     let title = format!("The disk of {name} is slow");
     Some(Check::DiskSpeed.finding("disk_slow", Some(name), title, detail, fix))
-}
-
-fn little_space(node: &NodeContext, disk: &TestedDisk, own: &MemberView) -> Option<Finding> {
-    let capacity = disk.capacity.filter(|capacity| capacity.is_nearly_full())?;
-    let (name, path) = (&own.name, |path: &Path| quoted(&path.to_string_lossy()));
-    let is_full = own.disk.is_some_and(|disk| disk.full);
-    let (code, state, effect) = match is_full {
-        true => ("disk_full", "full", "The node keeps no history, and may refuse puts."),
-        false => ("disk_nearly_full", "nearly full", "On a full disk, the node refuses puts."),
-    };
-    let effect = match node.status.read(|values| values.history_dropped_before) {
-        Some(oldest) if !is_full => {
-            format!(
-                "To free space, the node has dropped its history before revision {oldest}. {effect}"
-            )
-        }
-        Some(_) | None => effect.to_owned(),
-    };
-    let (step, fix) = match &disk.quarantine {
-        Some(folder) => ("delete the data from before a repair", format!("rm -r {}", path(folder))),
-        None => (
-            "find the largest folders",
-            format!("du -xh -d 2 {} | sort -h | tail", path(&disk.mount_point)),
-        ),
-    };
-    let detail = format!(
-        "{} of {} are free on the disk of its {}. {effect} Delete keys or other files, or enlarge \
-         the disk. On the machine of {name}, {step}:",
-        size::format(capacity.free_bytes),
-        size::format(capacity.total_bytes),
-        disk.part,
-    );
-    let title = format!("The disk of {name} is {state}");
-    Some(critical_if(is_full, Check::DiskSpace.finding(code, Some(name), title, detail, fix)))
 }
 
 fn short_history(short: &ShortHistory, name: &str) -> Finding {

@@ -26,6 +26,7 @@ pub(crate) mod observer;
 pub(crate) mod readiness;
 pub(crate) mod refusals;
 mod report;
+pub(crate) mod resources;
 mod samples;
 pub(crate) mod security;
 pub(crate) mod views;

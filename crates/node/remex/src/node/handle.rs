@@ -5,6 +5,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use remex_input::memory;
 use remex_model::{Admin, Service};
 use remex_replica::Step;
 use tokio::net::TcpListener;
@@ -16,10 +17,12 @@ use crate::config::security::{SecurityOptions, watch_certificates};
 use crate::disk::access::check_unused;
 use crate::disk::data_directory::Directory;
 use crate::disk::identity::{Identity, Phase};
+use crate::disk::incidents::Incidents;
 use crate::disk::placement;
 use crate::disk::protections::Protections;
 use crate::disk::replica_storage::SnapshotDir;
 use crate::membership::changes::maintenance;
+use crate::membership::former_cluster::{are_peers_likely, wait_for_former_peers};
 use crate::membership::listener;
 use crate::membership::local::LocalNode;
 use crate::membership::parts::MembershipParts;
@@ -122,6 +125,7 @@ impl Node {
         space: SpaceOptions,
     ) -> Result<Self, OpenError> {
         check_before_opening(&config)?;
+        remex_tls::dns::prefetch(&config.join);
         let directory =
             Arc::new(Directory::open_with(&config.data_dir, &placement::configured(&config))?);
         let protections = Protections::check(directory.path(), &config.security, options)?;
@@ -134,13 +138,11 @@ impl Node {
         let local = LocalNode::new(Arc::clone(&directory), identity, advertised, &config);
         let node_context = Arc::new(new_context(config, options, space, directory, local)?);
         let slot = Arc::new(GenerationSlot::default());
+        let (peer_port, transferred) = PeerPort::new();
+        let mut listening =
+            Box::pin(listener::run(socket, transferred, Arc::clone(&node_context.membership)));
         if is_single {
-            check_ca_has_no_cluster(&node_context.config)?;
-            let created = node_context.membership.joiner.creator.create_single_node_cluster()?;
-            tracing::info!(
-                target: LOG_TARGET,
-                cluster = %created.cluster, "created a cluster of one node"
-            );
+            create_alone(&node_context, &mut listening).await?;
         }
         let started = match node_context.local.identity.joined_cluster() {
             Some(joined) => supervisor::open_first(&node_context, &slot, &joined)?,
@@ -150,8 +152,7 @@ impl Node {
         tasks.spawn(supervisor::run(Arc::clone(&node_context), Arc::clone(&slot), started));
         let admin = Arc::new(NodeAdmin::new(Arc::clone(&node_context)));
         spawn_services(&admin, &mut tasks);
-        let (peer_port, transferred) = PeerPort::new();
-        tasks.spawn(listener::run(socket, transferred, Arc::clone(&node_context.membership)));
+        tasks.spawn(listening);
         tasks.spawn(Arc::clone(&node_context.membership.conflicts).watch());
         let node =
             Self { node_context, admin, slot, peer_port, peer_address, tasks, closed: false };
@@ -305,6 +306,26 @@ impl Drop for Node {
     }
 }
 
+/// Creates the cluster of a new node without `--join`, unless the members of its former cluster connect first.
+async fn create_alone(
+    node_context: &NodeContext,
+    listening: impl Future<Output = ()>,
+) -> Result<(), OpenError> {
+    let NodeContext { config, local, membership, .. } = node_context;
+    check_ca_has_no_cluster(config)?;
+    if are_peers_likely(config) {
+        // A shared port passes connections only after the start, so the supervisor waits, and then creates the cluster.
+        if config.single_port {
+            return Ok(());
+        }
+        tokio::select! {
+            () = wait_for_former_peers(local) => {}
+            () = listening => {}
+        }
+    }
+    membership.joiner.creator.create_single_node_cluster()
+}
+
 /// Builds the parts that exist as long as the node.
 fn new_context(
     config: Config,
@@ -323,6 +344,9 @@ fn new_context(
     ));
     let requests =
         RequestHandler::new(&config, Arc::clone(&membership), rules, Arc::clone(&measurements));
+    let mut watches = remex_replica::watch::Options::new(crate::disk::random::id()?);
+    watches.queue_bytes_max = memory::scale(watches.queue_bytes_max);
+    watches.large_bytes_max = memory::scale(watches.large_bytes_max);
     Ok(NodeContext {
         snapshot_dir: SnapshotDir::open(directory.snapshots())?,
         directory,
@@ -330,7 +354,7 @@ fn new_context(
         local,
         membership,
         status: Arc::new(PublishedStatus::default()),
-        hub: Arc::new(Hub::new(remex_replica::watch::Options::new(crate::disk::random::id()?))),
+        hub: Arc::new(Hub::new(watches)),
         measurements,
         search_list: Arc::new(config.join.clone().into()),
         started: Instant::now(),
@@ -346,11 +370,16 @@ fn spawn_services(admin: &NodeAdmin, tasks: &mut JoinSet<()>) {
     tasks.spawn(maintenance::run(Arc::clone(&membership.local)));
     tasks.spawn(send_own_requests(Arc::clone(&admin.node), Arc::clone(&admin.backups)));
     tasks.spawn(run_hub(Arc::clone(hub)));
+    let incidents = Incidents::read(admin.node.directory.path());
+    admin.node.status.update(|values| values.incidents = incidents);
+    tasks.spawn(monitor::resources::save_incidents(Arc::clone(&admin.node), incidents));
     for tls in config.security.tls.iter().chain(security_options.client_port.tls()) {
         tasks.spawn(watch_certificates(Arc::clone(tls)));
     }
     let report_source = Arc::downgrade(&admin.monitor);
     membership.report_source.get_or_init(|| report_source);
+    let renewer = Arc::downgrade(&admin.node.requests);
+    membership.renewer.get_or_init(|| renewer);
     tasks.spawn(monitor::collector::run(Arc::clone(&admin.monitor)));
 }
 
@@ -393,6 +422,7 @@ async fn send_own_requests(node_context: Arc<NodeContext>, backups: Arc<BackupSe
     tokio::select! {
         ((), (), (), (), ()) = async { tokio::join!(settings, audit, leases, users, values) } => {}
         () = node_context.requests.continue_deletes() => {}
+        () = node_context.requests.relay_renewals() => {}
         () = backup::runner::run(&backups) => {}
         () = backups.access.test_regularly(&*backups) => {}
         () = node_context.requests.drained() => {}

@@ -4,39 +4,35 @@
 //!
 //! 1. rows that are deleted, replaced or expired
 //! 2. the history before the compaction mark
-//! 3. the older half of the history, until the rest is smaller than the space that is left for puts
+//! 3. the oldest history
 //!
+//! The [`HistoryTrimmer`] takes the last two steps only as far as they help.
 //! The same steps free the space for a snapshot that another member needs.
 //! The first step also keeps the files of the engine within a quota, for which the state itself shortens the history.
 //! While there is enough space, the [`Cleaner`] frees what regular compaction leaves.
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use remex_engine::{Engine, EngineError, LsmEngine, Pace};
 use remex_model::{Index, NodeId, Revision};
-use remex_replica::{Capacity, SharedState, snapshot_bytes_max};
+use remex_replica::{Capacity, SharedState};
 use remex_state::FIRST_EXPIRING_ROW;
 
 use crate::disk::replica_storage::capacity;
 use crate::replica::cleaner::{Cleaner, Next};
+use crate::replica::history_trimmer::{HistoryTrimmer, WARNING_PAUSE};
 use crate::replica::recovery::RecoveredReplica;
 use crate::shared::driver_inbox::{DriverInbox, Input};
 use crate::shared::status::PublishedStatus;
-use crate::unpoisoned::{read, write};
+use crate::unpoisoned::read;
 
 /// Number of compaction steps in a row while the node frees space. There is no pause between them.
 const RECLAIM_STEPS: usize = 16;
 
-/// Shortest time between two warnings about dropped history.
-const WARNING_PAUSE: Duration = Duration::from_secs(600);
-
 /// Above its quota, the engine must grow by this fraction of the quota (1/8) before it is cleaned again.
 const QUOTA_GROWTH_PART: u64 = 8;
-
-/// A history below this fraction of the engine (1/16) is not dropped for a snapshot.
-const SNAPSHOT_HISTORY_PART: u64 = 16;
 
 /// From this rate of keys and values on, the engine may postpone work.
 const BUSY_BYTES_PER_SECOND: u64 = 512 << 10;
@@ -60,8 +56,7 @@ pub(crate) struct Compactor {
     is_cleaning: bool,
     /// The smallest size of the engine since it was last cleaned.
     clean_bytes: u64,
-    /// The history is shortened again only when the engine has no rows from before this revision.
-    dropped_before: Revision,
+    trimmer: HistoryTrimmer,
     reported_for_quota: Revision,
     warned_at: Option<Instant>,
     write_rate: WriteRate,
@@ -108,7 +103,7 @@ impl Compactor {
             marked: Default::default(),
             is_cleaning: false,
             clean_bytes: 0,
-            dropped_before: Revision(0),
+            trimmer: HistoryTrimmer::new(parts, status, inbox),
             reported_for_quota: Revision(0),
             warned_at: None,
             write_rate: WriteRate { since: Instant::now(), written_bytes: 0, pace: Pace::Calm },
@@ -146,10 +141,11 @@ impl Compactor {
         let for_snapshot = self.status.read(|values| values.snapshot_needs_space);
         if for_snapshot || self.disk().is_some_and(Capacity::is_short_of_space) {
             self.status.update(|values| values.frees_space = true);
-            let frees_more = self.clean()? || self.shorten_history(for_snapshot);
+            let frees_more = self.clean_or_trim(for_snapshot)?;
             self.status.update(|values| values.snapshot_needs_space &= frees_more);
             return Ok(frees_more);
         }
+        self.trimmer.end_shortage();
         if let Some(quota) = self.quota_bytes {
             self.report_quota(quota);
             let bytes = self.engine.disk_bytes();
@@ -165,7 +161,7 @@ impl Compactor {
 
     /// Measures the disk. The measurements of the replica include the copies of running compactions, and report errors.
     fn disk(&self) -> Option<Capacity> {
-        capacity(&self.folder).ok()
+        Some(capacity(&self.folder).ok()?.for_store(self.status.store_bytes()))
     }
 
     /// Removes rows that are deleted, replaced or expired. Returns whether some may be left.
@@ -197,35 +193,19 @@ impl Compactor {
         Ok(true)
     }
 
-    /// Drops a part of the history if the disk is still short of space. Returns whether more space will become free.
-    fn shorten_history(&mut self, for_snapshot: bool) -> bool {
-        let disk = self.disk().filter(|disk| for_snapshot || disk.is_short_of_space());
-        let Some(disk) = disk else { return false };
-        if self.marked.1 < self.dropped_before {
-            return true;
-        }
-        let history_bytes = read(&self.state).history_bytes();
-        let is_too_large = (disk.is_short_of_space() && history_bytes > disk.available_bytes())
-            || (for_snapshot && prevents_snapshot(history_bytes, self.engine.disk_bytes(), disk));
-        if !is_too_large {
-            return false;
-        }
-        let oldest = {
-            let mut state = write(&self.state);
-            state.shorten_history();
-            state.oldest_revision()
+    /// Removes unneeded rows, or else some history. Returns whether more space will become free.
+    fn clean_or_trim(&mut self, for_snapshot: bool) -> Result<bool, EngineError> {
+        let can_compact = match self.clean() {
+            Ok(true) => return Ok(true),
+            Ok(false) => true,
+            Err(error) if error.is_full() => false,
+            Err(error) => return Err(error),
         };
-        self.dropped_before = oldest;
-        self.inbox.push(Input::Flush);
-        self.status.update(|values| values.history_dropped_before = Some(oldest));
-        if self.may_warn() {
-            self.warned_at = Some(Instant::now());
-            tracing::warn!(
-                free_bytes = disk.free_bytes, oldest_revision = %oldest,
-                "disk space is short; this node drops its oldest history"
-            );
+        let Some(disk) = self.disk() else { return Ok(false) };
+        match can_compact {
+            true => self.trimmer.trim(disk, self.marked.1, for_snapshot),
+            false => self.trimmer.drop_all(disk),
         }
-        true
     }
 
     fn report_quota(&mut self, quota_bytes: u64) {
@@ -247,18 +227,10 @@ impl Compactor {
     }
 }
 
-/// Estimates whether a snapshot fits on the disk only with less history. The engine compresses the history by an unknown
-/// factor, and a snapshot does not.
-fn prevents_snapshot(history_bytes: u64, engine_bytes: u64, disk: Capacity) -> bool {
-    let freed_bytes = history_bytes.min(engine_bytes);
-    let freed = Capacity { free_bytes: disk.free_bytes.saturating_add(freed_bytes), ..disk };
-    history_bytes > engine_bytes / SNAPSHOT_HISTORY_PART
-        && snapshot_bytes_max(disk, engine_bytes + history_bytes).is_none()
-        && snapshot_bytes_max(freed, engine_bytes - freed_bytes).is_some()
-}
-
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
 
     #[test]
@@ -270,15 +242,5 @@ mod tests {
         };
         let samples = [(50, 9), (1000, 9), (3000, 9), (4000, 9), (9000, 10)];
         assert_eq!(samples.map(is_busy), [false, true, true, false, false]);
-    }
-
-    #[test]
-    fn history_stays_if_a_snapshot_fits_with_it_or_does_not_fit_without_it() {
-        // A file of 20 MiB fits.
-        let disk = Capacity { total_bytes: 256 << 20, free_bytes: 100 << 20 };
-        let prevents =
-            |(history, engine): (u64, u64)| prevents_snapshot(history << 20, engine << 20, disk);
-        assert_eq!([(28, 31), (30, 2)].map(prevents), [true; 2]);
-        assert_eq!([(5, 10), (20, 100), (1, 21)].map(prevents), [false; 3]);
     }
 }

@@ -21,6 +21,11 @@ impl WallTime {
         Self(UNIX_EPOCH.elapsed().unwrap_or_default())
     }
 
+    /// Returns the whole minutes since 1970.
+    pub(crate) fn minute(self) -> u64 {
+        self.0.as_secs() / 60
+    }
+
     pub(crate) fn since_1970(self) -> Duration {
         self.0
     }

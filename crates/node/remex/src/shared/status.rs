@@ -7,9 +7,12 @@ use std::time::{Duration, Instant};
 
 use remex_consensus::{Leadership, Progress, Role};
 use remex_model::{ClusterVersion, DiskUsage, Index, Membership, NodeId, Revision, Term};
+use remex_replica::Space;
 use tokio::sync::watch;
 
 use crate::Fatal;
+use crate::disk::incidents::Incidents;
+use crate::shared::clock::WallTime;
 
 /// Values that change with almost every log entry. The driver thread publishes them together.
 #[derive(Clone, Debug, Default)]
@@ -34,19 +37,28 @@ pub(crate) struct StatusValues {
     pub(crate) waits_for_space: bool,
     /// When the driver began its last complete turn.
     pub(crate) turned_at: Option<Instant>,
+    /// The last leader that has resigned, as far as this process knows.
+    pub(crate) resignation: Option<Resignation>,
     pub(crate) log_first: Index,
     pub(crate) log_bytes: u64,
     /// Size of the changes that are not in the engine yet.
     pub(crate) buffer_bytes: u64,
     pub(crate) disk: DiskUsage,
-    /// Size of the disk space that must become free before the node accepts puts again, in bytes.
-    pub(crate) missing_bytes: u64,
+    /// The last measurement of the disks.
+    pub(crate) space: Space,
     /// Whether the disk is short of space, and the compaction thread is freeing some.
     pub(crate) frees_space: bool,
     /// Whether a snapshot for another member did not fit on the disk. The compaction thread frees space, and resets this.
     pub(crate) snapshot_needs_space: bool,
-    /// The oldest revision after the node last dropped history for lack of disk space.
-    pub(crate) history_dropped_before: Option<Revision>,
+    pub(crate) incidents: Incidents,
+}
+
+/// A leader has given up its leadership, because its heartbeats arrived while entries did not.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Resignation {
+    pub(crate) leader: NodeId,
+    pub(crate) term: Term,
+    pub(crate) at: Instant,
 }
 
 /// What the node does: it waits for a cluster, runs its replica, or repairs its data.
@@ -168,6 +180,23 @@ impl PublishedStatus {
     /// Returns the disk space that is left for puts.
     pub(crate) fn available_bytes(&self) -> u64 {
         self.free_space.0.load(Ordering::Relaxed)
+    }
+
+    /// See [`remex_replica::Capacity::store_bytes`].
+    pub(crate) fn store_bytes(&self) -> u64 {
+        self.read(|values| values.space.store_bytes)
+    }
+
+    /// Remembers for `remex doctor` that the history before a revision was dropped for lack of disk space.
+    pub(crate) fn note_dropped_history(&self, oldest: Revision) {
+        self.update(|values| values.incidents.dropped = Some((WallTime::now().minute(), oldest)));
+    }
+
+    /// Remembers for `remex doctor` that a put was refused because of the disk of this node.
+    pub(crate) fn note_refused_put(&self) {
+        self.update(|values| {
+            values.incidents.refused = Some((WallTime::now().minute(), values.space.shortage))
+        });
     }
 
     pub(crate) fn set_free_space(&self, bytes: u64) {

@@ -225,12 +225,14 @@ impl Run<'_> {
         let adoption = self.adoption;
         let database = adoption.data_dir.join(DATABASE);
         self.progress.say("copying the database of the running etcd");
+        // The copy reports a database that cannot be read.
+        let database_bytes = database.metadata().map_or(0, |it| it.len());
         let mut attempts = 1;
         loop {
             let copy = tempfile::tempfile_in(folder).map_err(failed)?;
             let may_continue = || {
                 // The copy must not fill the disk on which etcd runs. The available bytes exclude the reserve, so 0 still leaves it.
-                if available_bytes(folder)? == 0 {
+                if available_bytes(folder, database_bytes)? == 0 {
                     return Err(io::ErrorKind::StorageFull.into());
                 }
                 self.progress.check_canceled()

@@ -143,7 +143,7 @@ impl Conversion {
     /// which the disk counts as full.
     pub fn check_space(&self) -> io::Result<()> {
         let needed_bytes = self.state.buffer_bytes() as u64;
-        if available_bytes(&self.folder)? <= needed_bytes {
+        if available_bytes(&self.folder, self.peak_bytes)? <= needed_bytes {
             return Err(io::ErrorKind::StorageFull.into());
         }
         Ok(())

@@ -8,7 +8,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use remex_input::lookup;
-use remex_replica::Capacity;
+use remex_replica::{Capacity, store_bytes};
 
 use crate::Config;
 use crate::disk::replica_storage::capacity;
@@ -57,9 +57,9 @@ impl Disks {
         let log_bytes = self.sizes.segment_bytes;
         // On one disk, both compete for the same free space, and the reserve counts once.
         if self.log.device == self.engine.device {
-            return vec![self.engine.need(engine_bytes + log_bytes)];
+            return vec![self.engine.need(engine_bytes + log_bytes, engine_bytes)];
         }
-        vec![self.engine.need(engine_bytes), self.log.need(log_bytes)]
+        vec![self.engine.need(engine_bytes, engine_bytes), self.log.need(log_bytes, engine_bytes)]
     }
 }
 
@@ -77,17 +77,22 @@ impl Disk {
         Err(io::ErrorKind::NotFound.into())
     }
 
-    fn need(&self, data_bytes: u64) -> DiskNeed {
+    fn need(&self, data_bytes: u64, engine_bytes: u64) -> DiskNeed {
         DiskNeed {
             path: self.path.clone(),
             data_bytes,
-            reserve_bytes: self.capacity.kept_free_bytes(),
+            reserve_bytes: with_reserve(self.capacity, engine_bytes).kept_free_bytes(),
             free_bytes: self.capacity.free_bytes,
         }
     }
 }
 
 /// Returns how much may be written to a directory before its disk counts as full. The other store may still run on that disk.
-pub fn available_bytes(path: &Path) -> io::Result<u64> {
-    capacity(path).map(Capacity::available_bytes)
+pub fn available_bytes(path: &Path, data_bytes: u64) -> io::Result<u64> {
+    Ok(with_reserve(capacity(path)?, data_bytes).available_bytes())
+}
+
+/// The reserve includes that of a long log, which also covers the next log file of the other store.
+fn with_reserve(disk: Capacity, data_bytes: u64) -> Capacity {
+    disk.for_store(store_bytes(u64::MAX, data_bytes))
 }

@@ -1,6 +1,6 @@
 //! The simulated environment of the nodes: time, network, random numbers, checks and trace.
 
-use remex_model::Membership;
+use remex_model::{Membership, NodeId};
 
 use crate::checks::Checks;
 use crate::client::{ClientRequest, ClientResponse, RequestId};
@@ -19,8 +19,12 @@ use crate::trace::Trace;
 pub(crate) enum SimEvent {
     /// An event inside a node. It is ignored if this run of the process has ended.
     Node { node: usize, run: u64, event: NodeEvent },
+    /// The last byte of a message has passed a narrow link.
+    Send(Packet),
     /// A message arrives at a machine.
     Deliver(Packet),
+    /// A machine has received this many bytes of a message that is still arriving.
+    PartArrived { node: usize, sender: NodeId, bytes: u64 },
     /// A client request arrives at a machine.
     Request { request_id: RequestId, node: usize, request: ClientRequest },
     /// The response to a client request arrives.
@@ -75,6 +79,12 @@ pub(crate) struct Environment {
 impl Environment {
     pub(crate) fn after(&mut self, after_us: u64, event: SimEvent) {
         self.queue.push(self.now_us + after_us, event);
+    }
+
+    /// Passes a message to the network.
+    pub(crate) fn send(&mut self, packet: Packet) {
+        let arrives = |at_us, packet| self.queue.push(at_us, SimEvent::Deliver(packet));
+        self.network.send(self.now_us, packet, &mut self.coverage, arrives);
     }
 
     /// Adds a line to the printed trace, if the user has requested one.

@@ -1,8 +1,11 @@
-//! Simulated network between the machines. It can delay, lose, duplicate and reorder messages.
+//! Simulated network between the machines. It can delay, lose, duplicate and reorder messages, and limit
+//! the bandwidth of the data lanes.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 
 use bytes::Bytes;
+use remex_consensus::Lane;
 use remex_model::NodeId;
 
 use crate::coverage::Coverage;
@@ -11,6 +14,10 @@ use crate::settings::NetworkSettings;
 
 /// Number of recent messages of each link that may be delivered again.
 const RECENT_MAX: usize = 32;
+
+/// So many bytes of each message need no bandwidth. Simulated values and bandwidths are a thousand times smaller than real
+/// ones, but headers are not.
+const HEADER_BYTES: usize = 128;
 
 /// A message in transit.
 #[derive(Clone, Debug)]
@@ -24,6 +31,7 @@ pub(crate) struct Packet {
     /// Sequence number on the link, set by the network. It shows whether a later message arrived
     /// first.
     pub(crate) number: u64,
+    pub(crate) lane: Lane,
     pub(crate) bytes: Bytes,
 }
 
@@ -41,6 +49,8 @@ struct Link {
     /// Messages have the additional delay `slower_us` until this time.
     slow_until_us: u64,
     slower_us: u64,
+    /// The data lane is occupied until this time.
+    occupied_until_us: u64,
     recent: VecDeque<Packet>,
 }
 
@@ -49,17 +59,31 @@ pub(crate) struct Network {
     nodes: usize,
     links: Vec<Link>,
     settings: NetworkSettings,
+    /// The bandwidth of each data lane, if it is limited.
+    pub(crate) bytes_per_second: Option<u64>,
+    /// A machine whose data lanes lose all messages, in both directions.
+    pub(crate) without_data_lanes: Option<usize>,
     rng: Rng,
 }
 
 impl Network {
     pub(crate) fn new(nodes: usize, settings: NetworkSettings, rng: Rng) -> Self {
         let links = (0..nodes * nodes).map(|_| Link::default()).collect();
-        Self { nodes, links, settings, rng }
+        Self { nodes, links, settings, bytes_per_second: None, without_data_lanes: None, rng }
     }
 
     fn link(&mut self, from: usize, to: usize) -> &mut Link {
         &mut self.links[from * self.nodes + to]
+    }
+
+    /// Reserves the time in which a message passes a narrow data lane. Returns `None` if it needs no such time.
+    pub(crate) fn occupy(&mut self, now_us: u64, packet: &Packet) -> Option<Range<u64>> {
+        let bytes_per_second = self.bytes_per_second.filter(|_| packet.lane == Lane::Data)?;
+        let bytes = packet.bytes.len().saturating_sub(HEADER_BYTES) as u64;
+        let link = self.link(packet.from, packet.to);
+        let start_us = link.occupied_until_us.max(now_us);
+        link.occupied_until_us = start_us + bytes * 1_000_000 / bytes_per_second;
+        Some(start_us..link.occupied_until_us)
     }
 
     /// Sends a message. Calls `arrives` with the time of each delivery. There can be none or two.
@@ -72,6 +96,11 @@ impl Network {
     ) {
         let (from, to) = (packet.from, packet.to);
         coverage.sent += 1;
+        let has_data_lane = self.without_data_lanes.is_none_or(|node| node != from && node != to);
+        if packet.lane == Lane::Data && !has_data_lane {
+            coverage.cut += 1;
+            return;
+        }
         let link = self.link(from, to);
         link.sent += 1;
         packet.number = link.sent;
@@ -178,6 +207,7 @@ impl Network {
         for link in &mut self.links {
             (link.cut_until_us, link.slow_until_us) = (0, 0);
         }
+        self.without_data_lanes = None;
         self.settings.latency_us = self.settings.latency_us.min(1_000);
         self.settings.jitter_us = self.settings.jitter_us.min(1_000);
         self.settings.reordering = false;

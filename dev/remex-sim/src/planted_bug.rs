@@ -91,6 +91,12 @@ planted_bugs! {
     ChangesLeftOut,
     /// Planted bug: a leader whose disk hangs keeps its leadership.
     HungLeaderStays,
+    /// Planted bug: heartbeats use the same connection as entries.
+    HeartbeatsBehindEntries,
+    /// Planted bug: a node sends no sign of life while its driver waits for the disk.
+    BusyNodeSilent,
+    /// Planted bug: a leader stays although only its heartbeats arrive.
+    CutOffLeaderStays,
     /// Planted bug: a node creates a snapshot without checking its free disk space.
     SnapshotFillsDisk,
     /// Planted bug: a node keeps an unused snapshot, even on a full disk.

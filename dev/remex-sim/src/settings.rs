@@ -98,6 +98,8 @@ settings! {
         snapshot_piece_us: u64 = rng.pick(&[10, 1_000, 50_000]),
         /// Ticks after which a node saves what it knows about the disks of other members.
         save_marks_ticks: u64 = rng.pick(&[4, 10, 20]),
+        /// Whether the retry of a forwarded write leaves out the write. Leaders of release 0.5 need it.
+        short_retries: bool = rng.chance(7_500),
         network: NetworkSettings = NetworkSettings::random(rng),
         disk: DiskSettings = DiskSettings::random(rng, value_bytes_max),
         /// Settings of the consensus core. The node sets `id` and `session`.
@@ -123,6 +125,8 @@ settings! {
 settings! {
     DiskSettings(rng, value_bytes_max: usize) {
         sync_us: u64 = rng.pick(&[20, 300, 2_000, 20_000]),
+        /// Longest time for the reads of the engine in one turn that applies entries.
+        read_us_max: u64 = rng.pick(&[0, 0, 0, 500, 20_000]),
         /// Whether the driver thread syncs the log itself instead of a separate thread.
         inline_sync: bool = rng.chance(5_000),
         /// The smallest segment takes entries of up to 4 KiB. A batch of long values can be larger.
@@ -205,6 +209,7 @@ fn core_config(rng: &mut Rng) -> Config {
         // message.
         uncommitted_bytes_max: rng.pick(&[500, 500, 10_000, 1_000_000]).max(message_bytes_max),
         tail_bytes_max: rng.pick(&[0, 1_000, 10_000, 1_000_000]),
+        apply_entries_max: rng.pick(&[1, 8]),
         ..Config::new(NodeId(0), 0)
     }
 }

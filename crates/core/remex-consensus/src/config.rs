@@ -22,8 +22,13 @@ pub struct Config {
     pub retry_ticks: u64,
     /// Ticks after which a leader repeats the snapshot offer to a follower that needs a snapshot.
     pub snapshot_retry_ticks: u64,
-    /// Election timeouts after which a leader whose disk hangs transfers its leadership.
+    /// Election timeouts for which a leader may wait for its disk without any progress. Then it loses its leadership.
     pub hung_disk_timeouts: u64,
+    /// Election timeouts for which entries may make no progress on the way to or from a member that responds to heartbeats.
+    /// They must cover a few retransmissions of TCP.
+    pub stalled_link_timeouts: u64,
+    /// Limit for the entries that one call of [`crate::Core::handle`] returns for applying.
+    pub apply_entries_max: usize,
     /// The leader combines proposals in one log entry up to about this size, in bytes.
     pub entry_bytes_max: usize,
     /// Limit for the entries in one message to a follower, in bytes.
@@ -59,9 +64,11 @@ impl Config {
             heartbeat_ticks: 2,
             retry_ticks: 6,
             snapshot_retry_ticks: 20,
-            hung_disk_timeouts: 1,
+            hung_disk_timeouts: 2,
+            stalled_link_timeouts: 3,
+            apply_entries_max: 8,
             entry_bytes_max: 256 * 1024,
-            message_bytes_max: 1024 * 1024,
+            message_bytes_max: 256 * 1024,
             inflight_messages_max: 64,
             uncommitted_bytes_max: 64 * 1024 * 1024,
             tail_bytes_max: 16 * 1024 * 1024,

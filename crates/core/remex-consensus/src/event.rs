@@ -216,6 +216,10 @@ pub struct Progress {
     pub needs_snapshot: bool,
     /// Whether the member has acknowledged all committed entries.
     pub is_up_to_date: bool,
+    /// How much of the next long message has arrived at the member, in bytes.
+    pub received_bytes: u64,
+    /// Whether the member responds to heartbeats, while entries for it or writes from it do not arrive.
+    pub has_stalled_link: bool,
 }
 
 /// The reason why a membership change is refused.

@@ -20,6 +20,7 @@
 //! - A node whose disk has lost synced data stops, if this can be detected. It compares its log
 //!   with messages of other nodes (`core/validation.rs`), and with its last log position that other
 //!   members know ([`Marks`]).
+//! - A slow leader stays, and a leader without progress is replaced (`core/slowness.rs`).
 //! - Messages and entries have their own encoding ([`Message`]), so no protobuf is parsed. No other
 //!   crate uses the Raft library.
 //!
@@ -30,12 +31,14 @@
 //! of each member ([`Marks`]). The node stores these positions and sends them to other nodes.
 
 mod active_peers;
+mod apply_queue;
 mod clock;
 mod conf;
 mod config;
 mod core;
 mod entry;
 mod event;
+mod links;
 mod marks;
 mod message;
 mod proposals;
@@ -51,4 +54,4 @@ pub use self::core::Core;
 pub use self::entry::{Entry, EntryKind, HardState};
 pub use self::event::{ChangeRefusal, Effect, Event, FetchId, Leadership, Progress, Role};
 pub use self::marks::{Mark, Marks, RolledBack};
-pub use self::message::{Message, Promise, RaftMessage};
+pub use self::message::{Lane, Message, Promise, RaftMessage};

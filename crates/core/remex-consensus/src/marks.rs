@@ -227,6 +227,8 @@ mod tests {
             active: true,
             needs_snapshot: false,
             is_up_to_date: true,
+            received_bytes: 0,
+            has_stalled_link: false,
         }
     }
 

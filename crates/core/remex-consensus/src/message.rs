@@ -107,7 +107,7 @@ pub enum Message {
         batch: u64,
         /// The term whose leader may append the proposals.
         term: Term,
-        /// The proposals.
+        /// The proposals. A retry can leave them out: the leader then refuses it if the original has not arrived.
         commands: Vec<EncodedProposal>,
     },
     /// The leader refused the writes of a [`Message::Forward`] and will never append them.
@@ -134,9 +134,54 @@ pub enum Message {
         /// request are in this entry or earlier ones.
         index: Index,
     },
+    /// The sender runs, but handles no messages while it waits for its disk. Its host sends this, not its core.
+    Busy {
+        /// The term of the sender.
+        term: Term,
+    },
+    /// A long message of the receiver is still arriving at the sender. Its host sends this, not its core.
+    Receiving {
+        /// How much of that message has arrived.
+        bytes: u64,
+    },
+    /// The sender has given up its leadership, because its heartbeats arrived while entries did not.
+    Resigned {
+        /// The term that it has led.
+        term: Term,
+    },
+}
+
+/// One of the two ways to a peer. Each keeps the order of its messages, and neither waits for the other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Lane {
+    /// Short messages, such as heartbeats, votes, acknowledgements and the confirmations of reads.
+    Control,
+    /// Log entries and forwarded writes.
+    Data,
 }
 
 impl Message {
+    /// Returns the lane for this message.
+    pub fn lane(&self) -> Lane {
+        match self {
+            // An empty append or forward asks whether the earlier ones have arrived, so it must not overtake them.
+            Self::Raft(raft) if raft.0.get_msg_type() == MessageType::MsgAppend => Lane::Data,
+            Self::Forward { .. } => Lane::Data,
+            Self::Raft(_)
+            | Self::ForwardRefused { .. }
+            | Self::ReadRequest { .. }
+            | Self::ReadResponse { .. }
+            | Self::Busy { .. }
+            | Self::Receiving { .. }
+            | Self::Resigned { .. } => Lane::Control,
+        }
+    }
+
+    /// Returns whether only a peer with two lanes can decode this message. The releases up to 0.5 have one.
+    pub fn needs_two_lanes(&self) -> bool {
+        matches!(self, Self::Busy { .. } | Self::Receiving { .. } | Self::Resigned { .. })
+    }
+
     /// Returns the type of the message for logs and traces.
     pub fn name(&self) -> &'static str {
         match self {
@@ -145,6 +190,9 @@ impl Message {
             Self::ForwardRefused { .. } => "forward_refused",
             Self::ReadRequest { .. } => "read_request",
             Self::ReadResponse { .. } => "read_reply",
+            Self::Busy { .. } => "busy",
+            Self::Receiving { .. } => "receiving",
+            Self::Resigned { .. } => "resigned",
         }
     }
 }

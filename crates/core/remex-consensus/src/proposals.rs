@@ -92,6 +92,9 @@ pub(crate) struct Proposals {
     last_batch: u64,
     /// The highest term of an applied entry.
     applied_term: Term,
+    /// Whether a retry leaves out the proposals. On a narrow link the original is usually only late, and copies would delay
+    /// all later messages.
+    pub(crate) has_short_retries: bool,
 }
 
 impl Proposals {
@@ -109,6 +112,14 @@ impl Proposals {
     /// Number of proposals in memory, and of messages that forwarded them to the leader.
     pub(crate) fn unfinished(&self) -> usize {
         self.pending.len() + self.waiting.len() + self.refused.len() + self.forwarded.len()
+    }
+
+    /// Returns the number of the newest unfinished message to the leader of `term`, or 0.
+    pub(crate) fn last_forward(&self, term: Term) -> u64 {
+        match self.forwarded.last_key_value() {
+            Some((&batch, forwarded)) if forwarded.term == term => batch,
+            _ => 0,
+        }
     }
 
     pub(crate) fn has_waiting(&self) -> bool {
@@ -226,13 +237,16 @@ impl Proposals {
             if !forwarded.is_due(now, retry_ticks) {
                 return true;
             }
-            let commands = forwarded.unresolved(run_id, batch, &self.pending);
+            let mut commands = forwarded.unresolved(run_id, batch, &self.pending);
             if commands.is_empty() {
                 return false;
             }
             // A later leader must not get the proposals before `start_term` has shown that they are lost.
             if forwarded.term == term {
                 forwarded.sent_at = now;
+                if self.has_short_retries {
+                    commands.clear();
+                }
                 messages.push(Message::Forward { run_id, batch, term, commands });
             }
             true

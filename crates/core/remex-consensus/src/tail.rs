@@ -157,7 +157,7 @@ impl Tail {
 }
 
 /// The approximate size of an entry in memory, in bytes.
-fn memory_bytes(entry: &Entry) -> usize {
+pub(crate) fn memory_bytes(entry: &Entry) -> usize {
     entry.data.len() + entry.context.len() + 128
 }
 

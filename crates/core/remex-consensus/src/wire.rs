@@ -13,7 +13,13 @@
 //! 3 forward refused u64 run id, batch
 //! 4 read request    u64 run id, context
 //! 5 read response   u64 run id, context, index
+//! 6 busy            u64 term
+//! 7 receiving       u64 bytes
+//! 8 resigned        u64 term
 //! ```
+//!
+//! The Raft library leaves `index` and `reject_hint` of a heartbeat response unused. They carry a
+//! [`FollowerState`](crate::links::FollowerState).
 //!
 //! The transport adds frames and checksums. Its handshake selects the version.
 
@@ -30,6 +36,9 @@ const FORWARD: u8 = 2;
 const FORWARD_REFUSED: u8 = 3;
 const READ_REQUEST: u8 = 4;
 const READ_RESPONSE: u8 = 5;
+const BUSY: u8 = 6;
+const RECEIVING: u8 = 7;
+const RESIGNED: u8 = 8;
 
 /// Real elections never reach this term. The next term must not overflow. Old versions of Remex
 /// accepted a false term of up to 2^62, so clusters with such a term must still work.
@@ -71,6 +80,9 @@ impl Message {
             Self::ReadResponse { run_id, context, index } => {
                 encode_numbers(READ_RESPONSE, &[*run_id, *context, index.get()], &mut encoder);
             }
+            Self::Busy { term } => encode_numbers(BUSY, &[term.get()], &mut encoder),
+            Self::Receiving { bytes } => encode_numbers(RECEIVING, &[*bytes], &mut encoder),
+            Self::Resigned { term } => encode_numbers(RESIGNED, &[term.get()], &mut encoder),
         }
     }
 
@@ -101,6 +113,9 @@ impl Message {
                 context: decoder.u64("context")?,
                 index: Index(decoder.u64("index")?),
             },
+            BUSY => Self::Busy { term: Term(decoder.u64("term")?) },
+            RECEIVING => Self::Receiving { bytes: decoder.u64("bytes")? },
+            RESIGNED => Self::Resigned { term: Term(decoder.u64("term")?) },
             other => return Err(DecodeError::unknown("message", other)),
         };
         decoder.finish()?;
@@ -229,6 +244,9 @@ mod tests {
             Message::ForwardRefused { run_id: 3, batch: 4 },
             Message::ReadRequest { run_id: 3, context: 8 },
             Message::ReadResponse { run_id: 3, context: 8, index: Index(41) },
+            Message::Busy { term: Term(7) },
+            Message::Receiving { bytes: 5_000 },
+            Message::Resigned { term: Term(7) },
         ]
     }
 

@@ -66,7 +66,7 @@ impl Running {
         if env.settings.disk.inline_sync {
             // Here the thread of the replica syncs the log itself, so it processes no inputs during
             // the sync.
-            self.pause(env.now_us + delay);
+            self.wait_for_disk(env.now_us + delay);
         }
         self.process.schedule(delay, NodeEvent::LogWritten, env);
         if writes > 0 {

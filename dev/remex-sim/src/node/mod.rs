@@ -5,6 +5,7 @@
 //! steps.
 
 mod altered_proposals;
+mod busy;
 mod clock;
 mod disk_faults;
 mod engine;
@@ -49,6 +50,8 @@ pub(crate) enum NodeEvent {
     Tick,
     /// The replica processes its waiting inputs.
     Turn,
+    /// The thread for signs of life looks at the driver.
+    BusySignal,
     /// The log thread has completed its requests.
     LogWritten,
     /// The replica receives an input, such as a Raft message.
@@ -161,6 +164,7 @@ impl Node {
         match event {
             NodeEvent::Tick => running.tick(wall_ms, env)?,
             NodeEvent::Turn => running.turn(wall_ms, env)?,
+            NodeEvent::BusySignal => running.announce_if_busy(env),
             NodeEvent::LogWritten => running.log_written(env)?,
             NodeEvent::Storage(job) => running.run_job(*job, env)?,
             NodeEvent::Input(input) => running.process.push_input(*input, env),

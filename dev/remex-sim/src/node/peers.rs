@@ -4,7 +4,7 @@
 //! arrives, both nodes check each other as in a real handshake, and both can refuse.
 
 use bytes::Bytes;
-use remex_consensus::{Mark, Marks};
+use remex_consensus::{Lane, Mark, Marks, Message};
 use remex_model::{Incarnation, NodeId};
 use remex_replica::{
     Admission, Damage, Damaged, Ending, Input, PeerClaim, PeerRefusal, RefusedNode, Vitals,
@@ -20,6 +20,9 @@ use crate::violation::{CheckResult, NodeError};
 
 /// Ticks between two status messages of a member, about one second.
 const VITALS_TICKS: u64 = 20;
+
+/// Interval at which a node reports a message that is still arriving.
+const PROGRESS_US: usize = 100_000;
 
 impl Running {
     /// Returns what this process sends when it connects to a peer.
@@ -87,7 +90,7 @@ impl Running {
         let bytes = Bytes::from(out);
         let (id, members) = (process.id, self.replica.core().membership().members());
         for (member, _) in members.filter(|(member, _)| member.id != id) {
-            process.transmit(member.id, bytes.clone(), env);
+            process.transmit(member.id, Lane::Control, bytes.clone(), env);
         }
     }
 
@@ -122,16 +125,34 @@ impl Process {
         self.membership.get(peer).is_some() || self.connected.contains_key(&peer)
     }
 
+    /// Sends a message that comes from the host, and not from the replica.
+    pub(crate) fn send_directly(&self, to: NodeId, message: &Message, env: &mut Environment) {
+        let mut out = Vec::new();
+        message.encode(&mut out);
+        self.transmit(to, message.lane(), out.into(), env);
+    }
+
     /// Sends bytes to a peer.
-    pub(super) fn transmit(&self, to: NodeId, bytes: Bytes, env: &mut Environment) {
+    pub(super) fn transmit(&self, to: NodeId, mut lane: Lane, bytes: Bytes, env: &mut Environment) {
+        if env.bug == Some(PlantedBug::HeartbeatsBehindEntries) {
+            lane = Lane::Data;
+        }
         let (sender, receiver, run) = (self.id, to, self.run);
         let (from, to) = (self.machine, env.node_ids.machine(to));
         env.trace.record([1, from as u64, to as u64]);
         env.trace.record_bytes(&bytes);
-        let packet = Packet { from, to, sender, receiver, run, number: 0, bytes };
-        let now_us = env.now_us;
-        let Environment { network, queue, coverage, .. } = env;
-        let arrives = |at_us, packet| queue.push(at_us, SimEvent::Deliver(packet));
-        network.send(now_us, packet, coverage, arrives);
+        let packet = Packet { from, to, sender, receiver, run, number: 0, lane, bytes };
+        let Some(passage_us) = env.network.occupy(env.now_us, &packet) else {
+            return env.send(packet);
+        };
+        let duration_us = passage_us.end - passage_us.start;
+        for elapsed_us in (0..duration_us).step_by(PROGRESS_US).skip(1) {
+            let bytes = packet.bytes.len() as u64 * elapsed_us / duration_us;
+            env.queue.push(
+                passage_us.start + elapsed_us,
+                SimEvent::PartArrived { node: to, sender, bytes },
+            );
+        }
+        env.queue.push(passage_us.end, SimEvent::Send(packet));
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use remex_consensus::{Entry, EntryKind, HardState, Leadership, Role};
+use remex_consensus::{Entry, EntryKind, HardState, Lane, Leadership, Role};
 use remex_log::memory_disk::MemoryDisk;
 use remex_model::{Index, Membership, NodeId, Revision};
 use remex_replica::{Input, LogHolds, LogRequest, Space, Vitals};
@@ -79,6 +79,8 @@ pub(crate) struct Process {
     pub(crate) turn_due: bool,
     /// The process is paused until this time.
     pub(crate) paused_until_us: u64,
+    /// The driver waits for its disk until this time.
+    pub(crate) busy_until_us: u64,
     pub(crate) leadership: Leadership,
     /// The membership after the last applied entry.
     pub(crate) membership: Arc<Membership>,
@@ -114,7 +116,7 @@ pub(crate) struct Process {
     /// Tick at which the last message of each peer arrived.
     pub(crate) last_heard: BTreeMap<NodeId, u64>,
     /// Messages that were not passed to the network yet.
-    pub(crate) outbox: Vec<(NodeId, Bytes)>,
+    pub(crate) outbox: Vec<(NodeId, Lane, Bytes)>,
     /// Whether the disk was full at any time since the process started.
     pub(crate) disk_full: bool,
     pub(crate) flushes: Flushes,

@@ -211,6 +211,7 @@ impl Node {
             disk_fails: false,
         };
         running.schedule_tick(env);
+        running.schedule_busy_signal(env);
         self.running = Some(Box::new(running));
     }
 
@@ -298,6 +299,9 @@ fn apply_start_bugs(bug: Option<PlantedBug>, config: &mut Config, start: &mut In
     };
     if bug == Some(PlantedBug::HungLeaderStays) {
         config.hung_disk_timeouts = u64::MAX;
+    }
+    if bug == Some(PlantedBug::CutOffLeaderStays) {
+        config.stalled_link_timeouts = u64::MAX;
     }
     if bug == Some(PlantedBug::TailCutTooFar) {
         start.entries.pop();

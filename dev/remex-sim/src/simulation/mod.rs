@@ -12,6 +12,7 @@ mod life_cycle;
 mod membership;
 mod recovery;
 mod scenario;
+mod slowness;
 mod watches;
 
 use std::cell::Cell;
@@ -216,6 +217,8 @@ impl Simulation {
                     return self.stopped(node, done);
                 }
             }
+            SimEvent::Send(packet) => env.send(packet),
+            SimEvent::PartArrived { node, sender, bytes } => self.report_part(node, sender, bytes),
             SimEvent::Deliver(packet) => {
                 env.trace.record([11, env.now_us, packet.from as u64, packet.to as u64]);
                 if env.network.deliver(env.now_us, &packet, &mut env.coverage) {

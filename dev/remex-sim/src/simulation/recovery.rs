@@ -32,6 +32,7 @@ impl Simulation {
         env.network.heal();
         env.settings.disk.power_cut_in_recovery = 0;
         env.settings.disk.sync_us = env.settings.disk.sync_us.min(500);
+        env.settings.disk.read_us_max = 0;
         env.settings.disk.flush_us = env.settings.disk.flush_us.min(1_000);
         env.settings.snapshot_piece_us = env.settings.snapshot_piece_us.min(1_000);
         env.settings.pause_us = env.settings.pause_us.min(20_000);

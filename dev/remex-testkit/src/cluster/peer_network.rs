@@ -1,4 +1,4 @@
-//! A network between the nodes of a cluster that a test can cut, also in one direction.
+//! A network between the nodes of a cluster that a test can cut, also in one direction, or make narrow.
 //!
 //! Each node advertises the address of a proxy, which passes the connections on to the node. The proxy knows which node has
 //! opened a connection, because the first message contains the advertised address of that node.
@@ -8,6 +8,7 @@ use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::thread;
+use std::time::Duration;
 
 use anyhow::Context;
 
@@ -18,6 +19,9 @@ const HEADER_BYTES: usize = 8;
 
 /// Maximum length of the first message.
 const FIRST_MESSAGE_BYTES_MAX: usize = 64 * 1024;
+
+/// The proxy reads at most this much at once. Only log entries fill such a part.
+const PART_BYTES: usize = 16 * 1024;
 
 /// The connections between all nodes of a cluster.
 #[derive(Debug)]
@@ -37,6 +41,10 @@ struct Shared {
 struct State {
     /// Pairs of nodes. The connections from the first to the second node pass no data on.
     cuts: BTreeSet<(usize, usize)>,
+    /// The connections of this node stop at the first long message.
+    blocks_long_messages_of: Option<usize>,
+    /// The time that each connection needs for a full part.
+    part_delay: Duration,
     closed: bool,
 }
 
@@ -75,9 +83,20 @@ impl PeerNetwork {
         self.shared.change(|state| state.cuts.insert((from, to)));
     }
 
-    /// Ends all cuts. The connections continue with the data that has waited.
+    /// Stops each connection that a node has opened at its first long message, like a network that loses large packets.
+    pub fn block_long_messages(&self, from: usize) {
+        self.shared.change(|state| state.blocks_long_messages_of = Some(from));
+    }
+
+    /// Limits the speed of long messages on each connection.
+    pub fn limit_bandwidth(&self, bytes_per_second: u32) {
+        let part_delay = Duration::from_secs(PART_BYTES as u64) / bytes_per_second;
+        self.shared.change(|state| state.part_delay = part_delay);
+    }
+
+    /// Ends all faults. The connections continue with the data that has waited.
     pub fn heal(&self) {
-        self.shared.change(|state| state.cuts.clear());
+        self.shared.change(|state| *state = State::default());
     }
 }
 
@@ -103,6 +122,18 @@ impl Shared {
         let is_cut = |state: &mut State| !state.closed && state.cuts.contains(&link);
         let state = self.changed.wait_while(state, is_cut).unwrap_or_else(PoisonError::into_inner);
         !state.closed
+    }
+
+    /// Waits until a part of a long message from a node may pass.
+    fn delay_part(&self, from: usize) {
+        let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_blocked =
+            |state: &mut State| !state.closed && state.blocks_long_messages_of == Some(from);
+        let state =
+            self.changed.wait_while(state, is_blocked).unwrap_or_else(PoisonError::into_inner);
+        let delay = state.part_delay;
+        drop(state);
+        thread::sleep(delay);
     }
 
     /// Accepts connections to a node.
@@ -145,8 +176,11 @@ impl Shared {
 
     /// Passes data on until one side closes the connection. Then closes both sides.
     fn copy(&self, (mut from, mut to): (TcpStream, TcpStream), link: (usize, usize)) {
-        let mut buffer = [0; 16 * 1024];
+        let mut buffer = [0; PART_BYTES];
         while let Ok(bytes @ 1..) = from.read(&mut buffer) {
+            if bytes == PART_BYTES {
+                self.delay_part(link.0);
+            }
             if !self.wait_open(link) || to.write_all(&buffer[..bytes]).is_err() {
                 break;
             }
@@ -174,7 +208,6 @@ fn read_message(stream: &mut TcpStream) -> io::Result<Vec<u8>> {
 #[cfg(test)]
 mod tests {
     use std::path::PathBuf;
-    use std::time::Duration;
 
     use super::*;
     use crate::cluster::Plan;

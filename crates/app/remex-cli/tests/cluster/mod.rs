@@ -51,6 +51,8 @@ mod many_clients;
 mod members;
 mod mirror;
 mod monitoring;
+mod name_servers;
+mod narrow_links;
 mod nginx;
 mod openapi;
 mod partitions;
@@ -71,6 +73,8 @@ mod side_effects;
 #[cfg(target_os = "linux")]
 mod slow_disks;
 mod snapshots;
+#[cfg(target_os = "linux")]
+mod stuck_renewals;
 #[cfg(target_os = "linux")]
 mod stuck_voters;
 mod terminal_width;

@@ -8,7 +8,7 @@ use crate::timeout::Rank;
 
 impl Core {
     pub(super) fn tick_election(&mut self) {
-        if self.must_sync_before_election() {
+        if self.must_sync_before_election() || self.abstains() {
             return;
         }
         let timeout = self.election_timeout();

@@ -38,9 +38,9 @@ use std::sync::Arc;
 
 use raft::ProgressState;
 use raft::eraftpb::{self, MessageType};
-use remex_model::{Index, Member, MemberChange, MembershipChange, NodeId, ProposalId, VotingRole};
+use remex_model::{Member, MemberChange, MembershipChange, NodeId, ProposalId, VotingRole};
 
-use super::{Core, HeldMessages};
+use super::Core;
 use crate::conf::{conf_change, is_same_membership};
 use crate::entry::payload;
 use crate::{ChangeRefusal, CoreBug, Effect, EntryKind, Progress};
@@ -275,21 +275,6 @@ impl Core {
         Ok(removed)
     }
 
-    /// Transfers the leadership if the disk of this node hangs, and another voter has synced more
-    /// entries. A leader applies only entries that it has synced, so its clients would get no
-    /// responses. It also reads the entries for lagging members from this disk.
-    pub(super) fn transfer_from_hung_disk(&mut self) {
-        let election_ticks = self.config.election_ticks as u64;
-        let hung_ticks = election_ticks.saturating_mul(self.config.hung_disk_timeouts);
-        let hangs = |held: &HeldMessages| self.now - held.since >= hung_ticks;
-        let is_due =
-            self.now.is_multiple_of(election_ticks) && self.held.front().is_some_and(hangs);
-        let persisted = Index(self.raft.raft.raft_log.persisted);
-        if is_due && self.successor(None).is_some_and(|member| member.matched > persisted) {
-            self.transfer_leadership(None);
-        }
-    }
-
     /// Transfers the leadership to `to`, or to the voter with the most complete log.
     pub(super) fn transfer_leadership(&mut self, to: Option<NodeId>) {
         // `progress` may be outdated, so the current role is checked too. On a follower, the Raft
@@ -303,7 +288,7 @@ impl Core {
 
     /// Returns the reachable voter with the most complete log, except this node. Returns `None` on
     /// a follower.
-    fn successor(&self, to: Option<NodeId>) -> Option<Progress> {
+    pub(super) fn successor(&self, to: Option<NodeId>) -> Option<Progress> {
         let is_candidate = |member: &Progress| {
             let is_voter = member.id != self.id() && member.active && member.role.is_voter();
             is_voter && to.is_none_or(|to| to == member.id)

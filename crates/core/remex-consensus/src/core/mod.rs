@@ -7,13 +7,17 @@
 //! | module | task |
 //! |---|---|
 //! | `election` | elections and their timeouts |
+//! | `flow_control` | how many entries a follower gets at a time |
 //! | `membership` | membership changes |
+//! | `slowness` | which leaders are only slow, and which must be replaced |
 //! | `snapshot` | followers that need a snapshot |
 //! | `validation` | messages that must not reach the Raft library |
 
 mod election;
+mod flow_control;
 mod membership;
 mod ready;
+mod slowness;
 mod snapshot;
 mod step;
 #[cfg(test)]
@@ -28,7 +32,9 @@ use remex_model::{BatchTime, Index, Membership, NodeId, Term};
 use slog::{Discard, Logger, o};
 
 use self::membership::PendingLeave;
+use self::slowness::Slowness;
 use crate::active_peers::ActivePeers;
+use crate::apply_queue::ApplyQueue;
 use crate::proposals::Proposals;
 use crate::reads::Reads;
 use crate::received_forwards::ReceivedForwards;
@@ -68,6 +74,8 @@ pub struct Core {
     /// exited.
     short_timeout_until: u64,
     active_peers: ActivePeers,
+    slowness: Slowness,
+    apply_queue: ApplyQueue,
     leadership: Leadership,
     /// Last entry that was returned in [`Effect::Apply`].
     applied: Index,
@@ -126,6 +134,8 @@ impl Core {
             short_timeout_until: 0,
             membership: Arc::new(start.membership),
             active_peers: ActivePeers::new(contact_ticks(&config)),
+            slowness: Slowness::default(),
+            apply_queue: ApplyQueue::default(),
             leadership,
             applied: start.applied,
             known_to_leader: Index(0),
@@ -156,6 +166,7 @@ impl Core {
         effects: &mut Vec<Effect>,
     ) {
         self.time = time;
+        self.apply_queue.start_slice(self.config.apply_entries_max);
         for event in events {
             self.handle_event(event, effects);
         }
@@ -165,6 +176,16 @@ impl Core {
         self.submit_proposals(effects);
         self.start_read_round(effects);
         self.process_ready(effects);
+    }
+
+    /// Returns whether committed entries wait for the next call of [`Core::handle`], which needs no event.
+    pub fn has_entries_to_apply(&self) -> bool {
+        self.apply_queue.len() > 0
+    }
+
+    /// Sets whether the current leader understands the retry of a [`Message::Forward`] without its proposals.
+    pub fn set_short_retries(&mut self, are_understood: bool) {
+        self.proposals.has_short_retries = are_understood;
     }
 
     /// Returns role, term and leader.
@@ -197,7 +218,7 @@ impl Core {
     /// Number of requests, messages and entries that wait for an event. Without new requests, the
     /// number returns to 0.
     pub fn unfinished(&self) -> usize {
-        let held = self.held.len() + self.pending_leave.entries.len();
+        let held = self.held.len() + self.pending_leave.entries.len() + self.apply_queue.len();
         held + self.fetches.len() + self.proposals.unfinished() + self.reads.unfinished()
     }
 
@@ -216,6 +237,8 @@ impl Core {
                 active: self.is_active(id),
                 needs_snapshot: progress.state == ProgressState::Snapshot,
                 is_up_to_date: Index(progress.matched) >= self.commit(),
+                received_bytes: self.slowness.links.get(&id).map_or(0, |link| link.received_bytes),
+                has_stalled_link: self.has_stalled_link(id),
             })
         };
         self.membership.members().filter_map(|(known, role)| member(known.id, role)).collect()
@@ -263,6 +286,7 @@ impl Core {
         );
         self.leadership = now;
         self.reads.restart_round();
+        self.slowness.links.clear();
         effects.push(Effect::Leadership(now));
     }
 }

@@ -9,7 +9,7 @@
 //! - A leader sends its entries at once, so that all disks sync at the same time (Raft thesis §10.2.1).
 //! - A vote or an acknowledgement is a promise that must survive a crash. Such messages are *held* until the write of their
 //!   `Ready`, and all earlier writes, are synced.
-//! - Committed entries are applied at once, because the library returns only those that this node has synced. The exception
+//! - Committed entries need not wait, because the library returns only those that this node has synced. The exception
 //!   is the entry that *leaves* a joint membership: it waits until its commit index is synced, and so do all later entries.
 //!   A removed member exits when it learns of that entry. A voter that forgot the commit in a crash could then wait forever for
 //!   the vote of that member.
@@ -26,14 +26,8 @@ use super::{Core, HeldMessages};
 use crate::tail::EntriesRequest;
 use crate::{Effect, Entry, EntryKind, FetchId, HardState, Message, RaftMessage};
 
-/// Limit for one request for older entries, in bytes.
-const FETCH_BYTES: usize = 1024 * 1024;
-
-/// A message with more data than this consists of a single large entry.
-const LARGE_ENTRY_BYTES: usize = 1024 * 1024;
-
-/// Limit for the large entries that a follower has not acknowledged. They fit into the queue of its connection.
-const LARGE_INFLIGHT_BYTES_MAX: usize = 24 * 1024 * 1024;
+/// Limit for one request for older entries, in bytes. New entries wait while the log reads them.
+const FETCH_BYTES: usize = 256 * 1024;
 
 impl Core {
     /// Carries out the work of the Raft library, until no work is left.
@@ -43,6 +37,8 @@ impl Core {
             self.carry_out_ready(ready, effects);
             self.note_leadership(effects);
         }
+        // Entries may be left from the last slice.
+        self.apply(Vec::new(), effects);
         self.request_entries(effects);
         // This comes last, because the entries that were just applied may be those for which reads wait.
         let sequences = self.reads.take_ready(self.applied);
@@ -189,13 +185,15 @@ impl Core {
         let is_response = |message: &mut eraftpb::Message| {
             message.get_msg_type() == MessageType::MsgHeartbeatResponse
         };
-        for message in messages.extract_if(.., is_response) {
+        for mut message in messages.extract_if(.., is_response) {
+            self.follower_state().write_to(&mut message);
             self.send_raft(message, effects);
         }
     }
 
     /// Handles the end of a write: sends the messages and applies the entries that waited for it.
     pub(super) fn handle_persisted(&mut self, number: u64, effects: &mut Vec<Effect>) {
+        self.slowness.synced_at = self.now;
         if self.unsynced_vote <= number {
             self.unsynced_vote = 0;
         }
@@ -235,26 +233,17 @@ impl Core {
         self.apply(committed, effects);
     }
 
-    pub(super) fn send_raft(&mut self, message: eraftpb::Message, effects: &mut Vec<Effect>) {
+    pub(super) fn send_raft(&mut self, mut message: eraftpb::Message, effects: &mut Vec<Effect>) {
         if !message.entries.is_empty() {
-            self.limit_inflight_messages(&message);
+            self.limit_append(&mut message);
         }
         self.send(NodeId(message.to), Message::Raft(RaftMessage(message)), effects);
     }
 
-    /// The Raft library counts unacknowledged messages, but not their bytes. One large entry can exceed the limit of a message,
-    /// so its follower gets fewer messages at a time.
-    fn limit_inflight_messages(&mut self, message: &eraftpb::Message) {
-        let bytes: usize = message.entries.iter().map(|entry| entry.data.len()).sum();
-        let mut count_max = self.config.inflight_messages_max;
-        if bytes > LARGE_ENTRY_BYTES {
-            count_max = count_max.min((LARGE_INFLIGHT_BYTES_MAX / bytes).max(1));
-        }
-        self.raft.raft.adjust_max_inflight_msgs(message.to, count_max);
-    }
-
-    /// Passes committed entries to the state machine, and updates the proposals and the membership of the core.
+    /// Queues committed entries, and passes the current slice to the state machine. Updates the proposals and the membership of the core.
     fn apply(&mut self, committed: Vec<eraftpb::Entry>, effects: &mut Vec<Effect>) {
+        self.apply_queue.extend(committed);
+        let committed = self.apply_queue.take();
         let Some(&eraftpb::Entry { index: last, .. }) = committed.last() else { return };
         let log = &self.raft.raft.raft_log;
         assert_eq!(

@@ -86,7 +86,7 @@ impl Core {
         raft.msgs.push(message);
     }
 
-    fn follows(&self, peer: NodeId) -> bool {
+    pub(super) fn follows(&self, peer: NodeId) -> bool {
         let raft = &self.raft.raft;
         raft.state == StateRole::Follower && raft.leader_id == peer.get()
     }

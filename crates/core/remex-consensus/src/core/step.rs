@@ -36,8 +36,7 @@ impl Core {
     pub(super) fn handle_event(&mut self, event: Event, effects: &mut Vec<Effect>) {
         match event {
             Event::Tick => self.tick(effects),
-            // The node was paused. The ticks count for requests, but not for elections: messages of the leader may still be unread.
-            Event::MissedTicks { ticks } => self.now += ticks,
+            Event::MissedTicks { ticks } => self.skip_ticks(ticks),
             Event::Message { from, message } => self.handle_message(from, message, effects),
             Event::Propose { sequence, command, ttl_ticks } => {
                 self.proposals.add(sequence, command, self.now + ttl_ticks);
@@ -56,15 +55,23 @@ impl Core {
         }
     }
 
+    /// Handles a pause of the node. Its ticks count for requests, but not for elections: messages of the leader may still be unread.
+    fn skip_ticks(&mut self, ticks: u64) {
+        self.now += ticks;
+        // On a leader, this sends the heartbeats that are overdue.
+        self.raft.ping();
+    }
+
     /// Advances the clock of the core, and handles all timeouts.
     fn tick(&mut self, effects: &mut Vec<Effect>) {
         self.now += 1;
         self.active_peers.tick();
+        self.slowness.leader_silent_ticks += 1;
         self.tick_election();
         if self.is_leader() {
             self.retry_snapshots();
             self.promote_learner();
-            self.transfer_from_hung_disk();
+            self.check_progress(effects);
         }
         for Expired { sequence, may_be_applied } in self.proposals.tick(self.now) {
             effects.push(Effect::ProposalExpired { sequence, sent: may_be_applied });
@@ -113,6 +120,9 @@ impl Core {
                     self.reads.confirm(context, index);
                 }
             }
+            Message::Busy { term } => self.handle_busy(from, term),
+            Message::Receiving { bytes } => self.handle_receiving(from, bytes),
+            Message::Resigned { term } => self.handle_resignation(from, term),
         }
     }
 
@@ -141,15 +151,31 @@ impl Core {
             }
         }
         self.active_peers.record_message(from);
-        // The modules `snapshot` and `membership` add to the library's handling of some messages.
+        // The modules `snapshot`, `flow_control` and `membership` add to the library's handling of some messages.
         match message.get_msg_type() {
             MessageType::MsgSnapshot => self.handle_snapshot_offer(from, message, effects),
             MessageType::MsgHeartbeat => self.handle_heartbeat(message),
-            // A leader that is losing its vote must commit no more entries, and hands the leadership to a remaining voter.
-            MessageType::MsgAppendResponse if self.is_leaving_leader() => {
-                self.acknowledge_without_commit(from, message, effects);
-            }
+            MessageType::MsgHeartbeatResponse => self.handle_heartbeat_response(message),
+            MessageType::MsgAppendResponse => self.handle_append_response(from, message, effects),
             _ => self.step_raft(message),
+        }
+        if self.follows(from) {
+            self.slowness.leader_silent_ticks = 0;
+        }
+    }
+
+    fn handle_append_response(
+        &mut self,
+        from: NodeId,
+        response: eraftpb::Message,
+        effects: &mut Vec<Effect>,
+    ) {
+        self.end_empty_probe(&response);
+        // A leader that is losing its vote must commit no more entries, and hands the leadership to a remaining voter.
+        if self.is_leaving_leader() {
+            self.acknowledge_without_commit(from, response, effects);
+        } else {
+            self.step_raft(response);
         }
     }
 
@@ -166,8 +192,11 @@ impl Core {
         let Forward { run_id, batch, term, commands } = forward;
         // A refusal would be wrong here, because this node may have appended an earlier copy of the message. The follower
         // learns from the log of the next term whether its proposals were lost.
-        if !self.is_leader() || self.raft.raft.term != term.get() {
+        if !self.leads_term(term.get()) {
             return;
+        }
+        if let Some(link) = self.link_to(from) {
+            link.record_forward(run_id, batch);
         }
         // A copy of a message must get the same outcome as the original, on which the follower may already have acted.
         let outcome = match self.received_forwards.outcome(term, run_id, batch) {
@@ -185,6 +214,10 @@ impl Core {
     }
 
     fn append_forwarded(&mut self, mut commands: Vec<EncodedProposal>) -> ForwardOutcome {
+        // This is the short retry of a lost message. After the refusal, the follower sends its proposals under a new number.
+        if commands.is_empty() {
+            return ForwardOutcome::Refused;
+        }
         // A committed entry that cannot be decoded would stop all nodes, so invalid commands are dropped here.
         commands.retain(|proposed| Proposal::decode(proposed.command.clone()).is_ok());
         if self.append(&commands) { ForwardOutcome::Appended } else { ForwardOutcome::Refused }
@@ -262,6 +295,10 @@ impl Core {
     /// event may have ended the leadership.
     pub(super) fn is_leader(&self) -> bool {
         self.raft.raft.state == StateRole::Leader
+    }
+
+    pub(super) fn leads_term(&self, term: u64) -> bool {
+        self.is_leader() && self.raft.raft.term == term
     }
 
     /// Appends proposals to the log of the leader as one batch. Returns false if the log rejects

@@ -112,7 +112,7 @@ fn of_peers(cluster: &Cluster) -> [Metric; 4] {
             "etcd_network_peer_sent_bytes_total",
             "Size of the messages to the member.",
             "To",
-            |peer| peer.sender.sent_bytes.get(),
+            |peer| peer.sender.sent_bytes.get() + peer.data_sender.sent_bytes.get(),
         ),
         counter(
             "etcd_network_peer_received_bytes_total",
@@ -124,7 +124,7 @@ fn of_peers(cluster: &Cluster) -> [Metric; 4] {
             "etcd_network_peer_sent_failures_total",
             "Broken connections, and messages that did not reach the member.",
             "To",
-            |peer| peer.sender.failures() + peer.measurements.undelivered.get(),
+            |peer| peer.send_failures() + peer.measurements.undelivered.get(),
         ),
         Metric {
             name: "etcd_network_peer_round_trip_time_seconds",

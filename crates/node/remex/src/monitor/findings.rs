@@ -1,5 +1,6 @@
 //! The findings about the whole cluster: its quorum, its clocks and its versions.
 
+use remex_input::shell::quoted;
 use remex_model::backup::BackupAdmin;
 use remex_model::monitor::{CheckResult, Finding, LiveCluster, MemberState};
 use remex_model::{
@@ -17,6 +18,9 @@ use crate::requests::context::NodeContext;
 
 /// Smallest difference of a clock that is a finding, after the round trips were subtracted.
 const CLOCK_DIFFERENCE_MS: u64 = 500;
+
+/// The resignation of a leader is a finding for this long, because small writes may not show its cause again.
+const RESIGNATION_MINUTES: u64 = 10;
 
 /// Makes all checks. `is_asked` returns whether the collector asks a member for reports.
 pub(super) fn examine(
@@ -73,6 +77,7 @@ pub(super) fn examine(
     let public = &mut examination.public;
     public.extend(problems.iter().filter_map(|problem| of_problem(problem, view)));
     public.extend(without_leader(node, cluster).or_else(|| without_margin(node, cluster)));
+    public.extend(resignation(node, view));
     public.extend(clock_differences(clocks));
     public.extend(older_releases(node, cluster));
     examination
@@ -111,7 +116,11 @@ fn of_problem(problem: &ClusterProblem, view: &ClusterView) -> Option<Finding> {
             return Some(disk_hangs(member, &cause, view));
         }
         // The finding about the quorum names these members.
-        (None, Some(_)) if code == "unreachable" && view.quorum.is_lost() => return None,
+        (None, Some(_))
+            if matches!(code, "unreachable" | "unresolved") && view.quorum.is_lost() =>
+        {
+            return None;
+        }
         (None, Some(member)) if matches!(code, "unreachable" | "no_data") => (
             format!(
                 "{advice}. Only if it is lost permanently, run `{}`. To wait until it is ready:",
@@ -128,6 +137,7 @@ fn of_problem(problem: &ClusterProblem, view: &ClusterView) -> Option<Finding> {
     let (check, title) = match (code, name) {
         ("quorum_lost", _) => (Check::Quorum, "The cluster has lost its quorum".to_owned()),
         (_, None) => (Check::Quorum, "This node is not ready".to_owned()),
+        ("unresolved", Some(name)) => (Check::Quorum, format!("{name} is cut off by a DNS lookup")),
         ("unreachable", Some(name)) => (Check::Quorum, format!("{name} is down")),
         ("disk_full" | "no_space" | "no_space_for_snapshot", Some(name)) => {
             (Check::DiskSpace, format!("The disk of {name} is full"))
@@ -153,6 +163,26 @@ fn without_leader(node: &NodeContext, cluster: &LiveCluster) -> Option<Finding> 
     };
     let detail = format!("{cause} Then wait until the node is ready:");
     Some(critical_if(true, Check::Quorum.finding(code, None, title, detail, "remex health --wait")))
+}
+
+fn resignation(node: &NodeContext, view: &ClusterView) -> Option<Finding> {
+    let resignation = node.status.read(|values| values.resignation)?;
+    if resignation.at.elapsed().as_secs() / 60 >= RESIGNATION_MINUTES {
+        return None;
+    }
+    let member = view.members.iter().find(|member| member.id == resignation.leader)?;
+    let name = &member.name;
+    let title = format!("{name} has resigned as the leader");
+    let detail = format!(
+        "In the last {RESIGNATION_MINUTES} minutes, its heartbeats arrived while log entries did \
+         not. The usual cause is a network that loses large packets, as with a wrong MTU. On the \
+         machine of another member, test whether they pass:"
+    );
+    let address = member.peer_address.as_str();
+    let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+    // The system splits this size into the largest packets that it believes to pass.
+    let fix = format!("ping -c 3 -s 9000 -- {}", quoted(host.trim_matches(['[', ']'])));
+    Some(Check::Quorum.finding("leader_resigned", Some(name), title, detail, fix))
 }
 
 /// A single node has no margin on purpose, so it gets no finding.

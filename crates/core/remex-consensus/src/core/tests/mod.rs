@@ -8,6 +8,7 @@ mod chaos;
 mod failover;
 mod membership;
 mod replication;
+mod slowness;
 mod snapshot;
 mod transcripts;
 mod validation;
@@ -24,7 +25,8 @@ use remex_model::{
 use super::Core;
 use crate::timeout::mix;
 use crate::{
-    ChangeRefusal, Config, Effect, Entry, EntryKind, Event, HardState, InitialState, Message, Role,
+    ChangeRefusal, Config, Effect, Entry, EntryKind, Event, HardState, InitialState, Lane, Message,
+    Role,
 };
 
 fn member(id: u64) -> Member {
@@ -178,6 +180,9 @@ struct Cluster {
     disconnected: Vec<NodeId>,
     /// Nodes in this list can only reach each other.
     partition: Vec<NodeId>,
+    /// The data lane from and to this node delivers nothing. Its messages wait in `delayed`.
+    stalled: Option<NodeId>,
+    delayed: VecDeque<(NodeId, Event)>,
     /// Disconnects the node after this number of events. Its messages in the queue are lost.
     disconnect_after: Option<(usize, NodeId)>,
     /// Requests for old entries return no entries, as if the log had just been trimmed.
@@ -263,6 +268,9 @@ impl Cluster {
             let Some(node) = self.nodes.get_mut(&id) else { continue };
             let mut effects = Vec::new();
             node.core.handle([event], BatchTime::default(), &mut effects);
+            while node.core.has_entries_to_apply() {
+                node.core.handle([], BatchTime::default(), &mut effects);
+            }
             if self.transcript.is_some() {
                 transcripts::sort_messages(&mut effects);
             }
@@ -293,7 +301,10 @@ impl Cluster {
         let node = self.nodes.get_mut(&id).unwrap();
         match effect {
             Effect::Send { to, message } => {
-                if self.connects(id, to) {
+                let is_stalled = self.stalled == Some(id) || self.stalled == Some(to);
+                if is_stalled && message.lane() == Lane::Data {
+                    self.delayed.push_back((to, Event::Message { from: id, message }));
+                } else if self.connects(id, to) {
                     let mut bytes = Vec::new();
                     message.encode(&mut bytes);
                     let message = Message::decode(bytes.into()).unwrap();

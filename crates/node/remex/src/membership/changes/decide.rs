@@ -307,6 +307,8 @@ mod tests {
                 active: !gone.contains(&of.id.get()),
                 needs_snapshot: false,
                 is_up_to_date: !lagging.contains(&of.id.get()),
+                received_bytes: 0,
+                has_stalled_link: false,
             };
         let check = |of: &Membership, id: u64, gone: &[u64], lagging: &[u64]| {
             let progress: Vec<Progress> =

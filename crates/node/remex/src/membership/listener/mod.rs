@@ -258,13 +258,14 @@ struct PeerConnection {
     cluster: Arc<Cluster>,
     peer: Arc<Peer>,
     close_signal: Arc<Notify>,
+    direction: Direction,
     inbox: Arc<DriverInbox>,
     runtime: Handle,
 }
 
 impl Drop for PeerConnection {
     fn drop(&mut self) {
-        self.peer.disconnect(Direction::Inbound, &self.close_signal);
+        self.peer.disconnect(self.direction, &self.close_signal);
         self.cluster.vitals_due.notify_one();
     }
 }
@@ -299,6 +300,7 @@ async fn accept_handshake(
         strangers::check_request(&request, &remote, certificate)?;
         return Ok(Accepted::Request { stream, from: Box::new(remote), request });
     }
+    membership.former_cluster.note_peer(&remote, certificate);
     let (replica, peer) = match admit(membership, &remote).await {
         Ok(admitted) => admitted,
         Err(refusal) => return refuse(&mut stream, format, refusal).await,
@@ -353,12 +355,14 @@ impl PeerConnection {
     ) -> Self {
         let (cluster, inbox) = (Arc::clone(&replica.cluster), Arc::clone(&replica.inbox));
         peer.update_info(remote);
-        let close_signal = peer.connect(Direction::Inbound, remote.run_id);
+        let is_data_lane = remote.purpose == Purpose::DataLane;
+        let direction = if is_data_lane { Direction::InboundData } else { Direction::Inbound };
+        let close_signal = peer.connect(direction, remote.run_id);
         cluster.record_contact(&peer);
         peer.has_connected.notify_one();
         cluster.vitals_due.notify_one();
         let runtime = replica.runtime.clone();
-        Self { buffer, cluster, peer, close_signal, inbox, runtime }
+        Self { buffer, cluster, peer, close_signal, direction, inbox, runtime }
     }
 }
 

@@ -1,7 +1,7 @@
 //! Receives the messages of an admitted peer.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use remex_consensus::Message;
 use remex_replica::{VITALS_TAG, Vitals};
@@ -10,11 +10,14 @@ use tokio::io::AsyncReadExt;
 use tokio::task::JoinSet;
 
 use super::PeerConnection;
-use crate::peers::cluster::{CLOCK_TAG, REPORT_TAG, Report};
+use crate::peers::cluster::{CLOCK_TAG, Direction, REPORT_TAG, Report};
 use crate::peers::protocol::frame;
 use crate::shared::driver_inbox::Input;
 
 const READ_BYTES: usize = 256 * 1024;
+
+/// While a message takes longer than this to arrive, its sender gets a report at this interval.
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Receives the messages of a peer on the driver thread, which saves a thread switch for each message. Returns
 /// the reason for the end of the connection.
@@ -48,12 +51,16 @@ async fn receive_messages(
     let close_signal = Arc::clone(&connection.close_signal);
     let close_signal = close_signal.notified();
     tokio::pin!(close_signal);
+    let mut progress_at = Instant::now();
     loop {
         let inputs = match take_frames(&mut connection) {
             Ok(inputs) => inputs,
             Err(reason) => return reason,
         };
-        if !inputs.is_empty() {
+        if inputs.is_empty() {
+            report_progress(&connection, &mut progress_at);
+        } else {
+            progress_at = Instant::now();
             tokio::select! {
                 () = &mut close_signal => return CLOSED.to_owned(),
                 () = connection.inbox.push_from_peer(inputs) => {}
@@ -76,6 +83,17 @@ async fn receive_messages(
     }
 }
 
+/// Reports the incomplete message in the buffer to its sender, which could otherwise take a narrow link for a stalled one.
+/// `progress_at` is the time of the last complete message or report.
+fn report_progress(connection: &PeerConnection, progress_at: &mut Instant) {
+    let is_data_lane = matches!(connection.direction, Direction::InboundData);
+    let bytes = connection.buffer.len() as u64;
+    if is_data_lane && bytes > 0 && progress_at.elapsed() >= PROGRESS_INTERVAL {
+        connection.peer.send(&Message::Receiving { bytes });
+        *progress_at = Instant::now();
+    }
+}
+
 const CLOSED: &str = "this node closed the connection";
 
 /// Decodes all complete frames in the buffer. Stores status messages, and returns Raft messages as inputs for
@@ -89,6 +107,10 @@ fn take_frames(connection: &mut PeerConnection) -> Result<Vec<Input>, String> {
     {
         heard = true;
         peer.measurements.received_bytes.add_bytes(frame::HEADER_BYTES + payload.len());
+        // An empty frame only keeps the data lane open.
+        if payload.is_empty() && matches!(connection.direction, Direction::InboundData) {
+            continue;
+        }
         if payload.first() == Some(&VITALS_TAG) {
             let vitals = Vitals::decode(payload)
                 .map_err(|error| format!("cannot decode a status message of the peer: {error}"))?;

@@ -75,6 +75,8 @@ fn handshake(cluster: ClusterId) -> Handshake {
         supports: remex_model::SupportedVersions::OWN,
         reads_reports: true,
         is_observable: true,
+        expected_name: None,
+        has_two_lanes: true,
         front_end: remex_input::hint::FrontEnd::Serve,
     }
 }

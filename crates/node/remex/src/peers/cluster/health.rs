@@ -13,12 +13,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use remex_consensus::{Leadership, Progress, Role};
-use remex_model::{Index, Membership, NodeId, QuorumView};
+use remex_consensus::{Leadership, Message, Progress, Role};
+use remex_model::{Index, Membership, NodeId, QuorumView, Term};
+use remex_tls::dns;
 
 use super::{Cause, Cluster, Obstacle, Peer, Report};
 use crate::config::timeouts::{STUCK, VITALS_INTERVAL};
-use crate::shared::status::StatusValues;
+use crate::shared::status::{Resignation, StatusValues};
 use crate::unpoisoned::lock;
 
 impl Cluster {
@@ -126,7 +127,16 @@ impl Cluster {
             return Some(refusal);
         }
         if !self.is_reachable(peer) {
-            return Some(self.unreachable(peer.id));
+            return Some(self.unresolved(peer).unwrap_or_else(|| self.unreachable(peer.id)));
+        }
+        let is_stalled = |member: &Progress| member.id == peer.id && member.has_stalled_link;
+        if self.status.read(|values| values.progress.iter().any(is_stalled)) {
+            let detail = format!(
+                "heartbeats pass between {} and the leader {}, but entries do not",
+                self.name(peer.id),
+                self.local_member.name
+            );
+            return Some(Obstacle::new(Cause::LinkStalled, detail));
         }
         // Lagging comes before a full disk, with which alone the peer would count as taking entries.
         let is_full = peer.vitals().is_some_and(|vitals| vitals.disk.full);
@@ -173,6 +183,25 @@ impl Cluster {
             return None;
         }
         peer.recent_report()
+    }
+
+    /// Returns the lookup that keeps this node and an unreachable peer apart, if there is one.
+    fn unresolved(&self, peer: &Peer) -> Option<Obstacle> {
+        let (local, name) = (&self.local_member.name, self.name(peer.id));
+        let own_address = &self.local_member.peer_address;
+        let detail = if !peer.accepts_messages() {
+            let error = dns::find_problem(&peer.info().member.peer_address)?;
+            format!("{local} cannot connect to {name}: {error}")
+        } else if self.since_contact(peer).is_none() && dns::is_name(own_address) {
+            // The peer cannot report its own lookup, because it needs the missing connection for that.
+            format!(
+                "{name} runs, but has not connected to {local} at {own_address}: its DNS lookup \
+                 is slow or fails, or a firewall drops the packets"
+            )
+        } else {
+            return None;
+        };
+        Some(Obstacle::new(Cause::Unresolved, detail))
     }
 
     fn unreachable(&self, id: NodeId) -> Obstacle {
@@ -229,6 +258,34 @@ impl Cluster {
     pub(crate) fn set_snapshot_wait(&self, obstacle: Option<Obstacle>) {
         *lock(&self.snapshot_wait) = obstacle;
         self.vitals_due.notify_one();
+    }
+
+    /// Logs the resignation of a leader and keeps it for `remex doctor`, unless it is already known.
+    pub(crate) fn record_resignation(&self, leader: NodeId, term: Term) {
+        let known = self.status.read(|values| values.resignation);
+        if known.is_some_and(|known| known.term == term) {
+            return;
+        }
+        let resignation = Resignation { leader, term, at: Instant::now() };
+        self.status.update(|values| values.resignation = Some(resignation));
+        tracing::warn!(
+            leader = %self.name(leader), %term,
+            "leader has resigned, because heartbeats arrived while entries did not; check its network for lost large packets"
+        );
+    }
+
+    /// Sends a sign of life to all peers if the driver has handled no message for the time `interval`.
+    pub(crate) fn announce_if_busy(&self, interval: Duration) {
+        // A full disk does not recover by waiting.
+        let is_busy =
+            |values: &StatusValues| has_waited(values, interval) && !values.waits_for_space;
+        if !self.status.read(is_busy) {
+            return;
+        }
+        let term = self.status.read(|values| values.leadership.term);
+        for peer in self.peers().values() {
+            peer.send(&Message::Busy { term });
+        }
     }
 
     /// Stops reporting this node as the leader while its driver waits for a disk. The other voters elect a new

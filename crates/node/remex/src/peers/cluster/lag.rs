@@ -3,7 +3,7 @@
 //! The number of missing entries says little, because it depends on the load. So time decides:
 //!
 //! - A member begins to lag once it needs a snapshot, or has acknowledged none of its missing entries for [`STUCK`] (3 s).
-//!   A member with a slow disk still acknowledges entries, so it does not lag.
+//!   A member with a slow disk still acknowledges entries, and one with a narrow link reports their parts, so neither lags.
 //! - A member that lags catches up in *rounds* (Raft thesis §4.2.1). In each round, it must receive the entries that the leader
 //!   had when the round began. It has caught up once a round takes less than [`STUCK`], or it has all entries.
 
@@ -31,6 +31,8 @@ pub(super) struct Lags {
 struct Lag {
     /// The last entry that the member has acknowledged.
     matched: Index,
+    /// How much of its next message has arrived.
+    received_bytes: u64,
     /// Time for which the member has lacked entries without acknowledging one.
     stalled: Duration,
     /// Set while the member lags.
@@ -75,7 +77,9 @@ impl Lags {
 impl Lag {
     /// `last` is the last entry of the leader, and `step` the time since the previous update.
     fn update(&mut self, member: &Progress, last: Index, step: Duration) {
-        let has_advanced = member.matched > self.matched;
+        let has_advanced =
+            member.matched > self.matched || member.received_bytes > self.received_bytes;
+        self.received_bytes = member.received_bytes;
         self.matched = member.matched;
         // A member with all entries has nothing to acknowledge, so its silence does not count.
         if has_advanced || member.matched >= last {
@@ -128,6 +132,8 @@ mod tests {
                 active: true,
                 needs_snapshot: false,
                 is_up_to_date: matched == last,
+                received_bytes: 0,
+                has_stalled_link: false,
             };
             lags.update(&[progress], Index(last), start + Duration::from_millis(100) * *step)
         };

@@ -44,6 +44,7 @@ use self::clocks::Clocks;
 use self::lag::Lags;
 pub(crate) use self::obstacle::{Cause, Obstacle, REPORT_TAG, Report};
 pub(crate) use self::peer::{Direction, Peer};
+pub(crate) use self::sender::PeerSender;
 use crate::Security;
 use crate::config::timeouts::ALIVE;
 use crate::peers::protocol::handshake::{Handshake, Purpose};

@@ -42,10 +42,14 @@ pub(crate) enum Cause {
     NoSpaceForSnapshot = 9,
     /// The member does not acknowledge entries, or has not caught up since.
     Lagging = 10,
+    /// Heartbeats pass between the member and the leader, but entries do not.
+    LinkStalled = 11,
+    /// The lookup of a host name is slow or has failed, so the member may well be running.
+    Unresolved = 12,
 }
 
 /// Each cause with its name in the API. The position of a cause is its number.
-const CODES: [(Cause, &str); 11] = [
+const CODES: [(Cause, &str); 13] = [
     (Cause::Unreachable, "unreachable"),
     (Cause::NoData, "no_data"),
     (Cause::Refused, "refused"),
@@ -57,6 +61,8 @@ const CODES: [(Cause, &str); 11] = [
     (Cause::NeedsSnapshot, "needs_snapshot"),
     (Cause::NoSpaceForSnapshot, "no_space_for_snapshot"),
     (Cause::Lagging, "lagging"),
+    (Cause::LinkStalled, "link_stalled"),
+    (Cause::Unresolved, "unresolved"),
 ];
 
 impl Cause {
@@ -96,6 +102,11 @@ impl Cause {
     pub(crate) fn step(self, name: &str) -> String {
         match self {
             Self::Unreachable => format!("start {name}"),
+            Self::Unresolved => {
+                "check the name servers in /etc/resolv.conf, the host names of the \
+                members, and that their machines or containers run"
+                    .into()
+            }
             Self::NoData => format!("start {name} with the data directory of this cluster"),
             Self::Refused => format!("read the log of {name}"),
             Self::Certificate => "give all nodes valid certificates of the same CA".into(),
@@ -107,6 +118,9 @@ impl Cause {
             Self::DiskFull => "free disk space, or delete keys".into(),
             Self::NoSpace | Self::NoSpaceForSnapshot => format!("free disk space on {name}"),
             Self::NeedsSnapshot => format!("wait until {name} has installed the snapshot"),
+            Self::LinkStalled => {
+                format!("check the network of {name} for lost large packets, as with a wrong MTU")
+            }
             Self::Lagging => format!("wait for {name}, or check its disk and its log"),
         }
     }

@@ -1,6 +1,6 @@
 //! One peer: its address, its last status message (`Vitals`), and the connections to it.
 //!
-//! Two nodes have two connections: each sends its messages over the one that it has opened. Tasks own the sockets,
+//! Each node sends its messages over the connections that it has opened, one for each [`Lane`]. Tasks own the sockets,
 //! so a [`Peer`] only has a signal for each connection, which tells the task to close it.
 //!
 //! The driver thread, these tasks and requests all use a peer at once, so each field has its own lock.
@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
+use remex_consensus::{Lane, Message};
 use remex_model::{Member, NodeId, SupportedVersions};
 use remex_replica::Vitals;
 use tokio::sync::Notify;
@@ -17,6 +18,7 @@ use super::clocks::Clocks;
 use super::sender::PeerSender;
 use super::{Obstacle, Report};
 use crate::config::timeouts::ALIVE;
+use crate::peers::protocol::frame;
 use crate::peers::protocol::handshake::Handshake;
 use crate::shared::measurements::PeerMeasurements;
 use crate::unpoisoned::lock;
@@ -34,6 +36,7 @@ pub(crate) struct Peer {
     /// Time at which the last message from the peer arrived.
     pub(super) contact: Mutex<Option<Instant>>,
     inbound: Mutex<Option<Connection>>,
+    inbound_data: Mutex<Option<Connection>>,
     outbound: Mutex<Option<Connection>>,
     /// The last status message of the peer.
     received: Mutex<Option<ReceivedVitals>>,
@@ -47,7 +50,9 @@ pub(crate) struct Peer {
     pub(crate) has_connected: Notify,
     /// The last round trip time in microseconds, plus one. 0 means that no round trip was measured yet.
     round_trip_us: AtomicU64,
+    /// Sends on the control lane. If the peer has only one lane, that also takes the data.
     pub(crate) sender: PeerSender,
+    pub(crate) data_sender: PeerSender,
     pub(crate) measurements: PeerMeasurements,
 }
 
@@ -63,6 +68,8 @@ pub(crate) struct PeerInfo {
     pub(crate) reads_reports: bool,
     /// Whether it responds to the requests of `remex doctor` for a report.
     pub(crate) is_observable: bool,
+    /// See [`Handshake::has_two_lanes`].
+    pub(crate) has_two_lanes: bool,
     pub(crate) program_commit: Option<String>,
 }
 
@@ -93,7 +100,9 @@ struct ReceivedReport {
 pub(crate) enum Direction {
     /// The peer opened it, and this node receives messages from it.
     Inbound,
-    /// This node opened it, and sends messages over it.
+    /// The peer opened it as its data lane.
+    InboundData,
+    /// This node opened it, and sends messages over it. Its two lanes open and close together.
     Outbound,
 }
 
@@ -107,6 +116,7 @@ impl Peer {
                 supports: None,
                 reads_reports: false,
                 is_observable: false,
+                has_two_lanes: false,
                 program_commit: None,
             }),
             provisional: AtomicBool::new(provisional),
@@ -114,6 +124,7 @@ impl Peer {
             known_since: Instant::now(),
             contact: Mutex::new(None),
             inbound: Mutex::new(None),
+            inbound_data: Mutex::new(None),
             outbound: Mutex::new(None),
             received: Mutex::new(None),
             clock: Mutex::new(None),
@@ -122,13 +133,41 @@ impl Peer {
             has_connected: Notify::new(),
             round_trip_us: AtomicU64::new(0),
             sender: PeerSender::default(),
+            data_sender: PeerSender::default(),
             measurements: PeerMeasurements::default(),
         }
+    }
+
+    pub(crate) fn has_two_lanes(&self) -> bool {
+        lock(&self.info).has_two_lanes
+    }
+
+    pub(crate) fn sender_of(&self, lane: Lane) -> &PeerSender {
+        match lane {
+            Lane::Data if self.has_two_lanes() => &self.data_sender,
+            Lane::Data | Lane::Control => &self.sender,
+        }
+    }
+
+    /// Sends one message at once, unless the release of the peer does not know it.
+    pub(crate) fn send(&self, message: &Message) {
+        if message.needs_two_lanes() && !self.has_two_lanes() {
+            return;
+        }
+        let mut frames = Vec::new();
+        frame::append(&mut frames, |out| message.encode(out));
+        self.sender_of(message.lane()).send(&frames);
+    }
+
+    /// Returns [`PeerSender::failures`] for both lanes.
+    pub(crate) fn send_failures(&self) -> u64 {
+        self.sender.failures() + self.data_sender.failures()
     }
 
     fn connection(&self, side: Direction) -> MutexGuard<'_, Option<Connection>> {
         match side {
             Direction::Inbound => lock(&self.inbound),
+            Direction::InboundData => lock(&self.inbound_data),
             Direction::Outbound => lock(&self.outbound),
         }
     }
@@ -163,7 +202,7 @@ impl Peer {
 
     /// Closes the connections to the processes of this peer for which `should_close` returns true.
     pub(crate) fn close_runs(&self, should_close: impl Fn(u64) -> bool) {
-        for side in [Direction::Inbound, Direction::Outbound] {
+        for side in [Direction::Inbound, Direction::InboundData, Direction::Outbound] {
             // The copy releases the lock, because `should_close` may look at the connections of any peer.
             let connection = self.connection(side).clone();
             let Some(connection) = connection else { continue };
@@ -239,6 +278,7 @@ impl Peer {
         info.supports = Some(handshake.supports);
         info.reads_reports = handshake.reads_reports;
         info.is_observable = handshake.is_observable;
+        info.has_two_lanes = handshake.has_two_lanes;
         info.program_commit.clone_from(&handshake.program_commit);
     }
 

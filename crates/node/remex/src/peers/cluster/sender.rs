@@ -30,7 +30,7 @@ struct SendState {
     queue: BytesMut,
 }
 
-/// The sending side of the connection to one peer. It outlives the connections, and never blocks its caller.
+/// The sending side of one lane to a peer. It outlives the connections, and never blocks its caller.
 #[derive(Debug, Default)]
 pub(crate) struct PeerSender {
     state: Mutex<SendState>,

@@ -1,6 +1,6 @@
-//! The outgoing connection to one peer. A task opens it, and opens it again after a failure.
+//! The outgoing connections to one peer. A task opens them, and opens them again after a failure.
 //!
-//! This node sends its messages on this connection. The peer opens another one for its own messages.
+//! This node sends its messages on these connections. The peer opens others for its own messages.
 
 use std::io;
 use std::sync::Arc;
@@ -8,15 +8,14 @@ use std::time::{Duration, Instant};
 
 use remex_replica::{Damage, Damaged, Ending};
 use remex_tls::Verified;
-use tokio::net::TcpStream;
-use tokio::sync::Notify;
 
+use super::lanes::OpenLanes;
 use super::locate::{SearchList, find_new_address};
 use super::refusal;
 use crate::config::timeouts::{PeerTimeouts, START_MAX};
-use crate::peers::cluster::{Cluster, Direction, Peer};
+use crate::peers::cluster::{Cluster, Peer};
 use crate::peers::protocol::client;
-use crate::peers::protocol::connect::{ConnectError, Connection, connect};
+use crate::peers::protocol::connect::{ConnectError, connect};
 use crate::peers::protocol::handshake::{Refusal, RefusalCode};
 use crate::shared::driver_inbox::{DriverInbox, Input};
 
@@ -25,36 +24,6 @@ const LOG_TARGET: &str = "remex::peer_connections::connection";
 
 /// A connection that lasted this long was stable. If it breaks, the node reconnects without a pause.
 const STABLE_AFTER: Duration = Duration::from_secs(1);
-
-/// The connection that this node has opened to a peer. Dropping this value closes the connection.
-struct OpenConnection<'a> {
-    peer: &'a Peer,
-    stream: Arc<TcpStream>,
-    certificate: Option<Verified>,
-    close_signal: Arc<Notify>,
-}
-
-impl<'a> OpenConnection<'a> {
-    fn new(peer: &'a Peer, connection: Connection) -> Self {
-        let Connection { stream, certificate, remote, .. } = connection;
-        let (stream, encryptor) = stream.into_sender();
-        let stream = Arc::new(stream);
-        peer.sender.connect(Arc::clone(&stream), encryptor);
-        Self {
-            peer,
-            stream,
-            certificate,
-            close_signal: peer.connect(Direction::Outbound, remote.run_id),
-        }
-    }
-}
-
-impl Drop for OpenConnection<'_> {
-    fn drop(&mut self) {
-        self.peer.sender.disconnect();
-        self.peer.disconnect(Direction::Outbound, &self.close_signal);
-    }
-}
 
 /// The failed attempts to connect to a peer since the last connection. It decides what to log.
 #[derive(Debug, Default)]
@@ -134,7 +103,7 @@ pub(crate) async fn run(
                 cluster.vitals_due.notify_one();
                 let distrusted = Verified::distrusted(connected.certificate.take());
                 let ended = tokio::select! {
-                    ended = send_until_closed(&connected) => ended,
+                    ended = connected.send_until_closed() => ended,
                     () = distrusted => Err("the certificate of the peer is no longer trusted".to_owned()),
                 };
                 drop(connected);
@@ -299,7 +268,7 @@ async fn connect_to_peer<'a>(
     cluster: &Cluster,
     peer: &'a Peer,
     limit: Duration,
-) -> Result<OpenConnection<'a>, ConnectError> {
+) -> Result<OpenLanes<'a>, ConnectError> {
     let (member, handshake) = (peer.info().member, cluster.handshake());
     let connection =
         connect(&cluster.security, &member.peer_address, Some(&member.name), &handshake, limit)
@@ -318,33 +287,7 @@ async fn connect_to_peer<'a>(
         ConnectError::Distrusted(refusal)
     })?;
     peer.update_info(remote);
-    Ok(OpenConnection::new(peer, connection))
-}
-
-/// Sends the messages that the driver thread could not write to the socket at once. Returns the reason when
-/// the connection ends. The peer never sends data on this connection.
-async fn send_until_closed(connected: &OpenConnection<'_>) -> Result<(), String> {
-    let (link, stream) = (&connected.peer.sender, &*connected.stream);
-    let mut nothing = [0; 64];
-    loop {
-        tokio::select! {
-            () = connected.close_signal.notified() => {
-                return Ok(());
-            }
-            () = link.queued() => {
-                link.flush(stream).await.map_err(|error| error.to_string())?;
-            }
-            ready = stream.readable() => {
-                ready.map_err(|error| error.to_string())?;
-                match stream.try_read(&mut nothing) {
-                    Ok(0) => return Err("the peer closed the connection".to_owned()),
-                    Ok(_) => return Err("the peer sent data on a one-way connection".to_owned()),
-                    Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-                    Err(error) => return Err(error.to_string()),
-                }
-            }
-        }
-    }
+    OpenLanes::open(cluster, peer, connection, limit).await
 }
 
 #[cfg(test)]

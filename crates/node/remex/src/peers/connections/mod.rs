@@ -2,6 +2,7 @@
 //! message to all peers every second.
 
 mod connection;
+mod lanes;
 mod locate;
 mod refusal;
 
@@ -82,6 +83,7 @@ pub(crate) async fn run(
             _ = interval.tick() => {
                 cluster.drop_provisional();
                 cluster.withdraw_stuck_leader();
+                keep_data_lanes_open(&cluster);
                 send_vitals(&cluster);
             }
         }
@@ -98,5 +100,14 @@ fn send_vitals(cluster: &Cluster) {
             frame::append(&mut out, |out| report.encode(out));
         }
         cluster.send_with_clock(peer, out);
+    }
+}
+
+/// Sends an empty frame on each data lane, because the peer or a firewall would close a silent connection.
+fn keep_data_lanes_open(cluster: &Cluster) {
+    let mut empty = Vec::new();
+    frame::append(&mut empty, |_| {});
+    for peer in cluster.peers().values() {
+        peer.data_sender.send(&empty);
     }
 }

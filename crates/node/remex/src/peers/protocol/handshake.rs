@@ -45,6 +45,12 @@ const PROGRAM_COMMIT: u32 = 3;
 /// The extension whose data is the name of a [`FrontEnd`]. It is omitted for `remex serve`.
 const FRONT_END: u32 = 4;
 
+/// The extension without data by which a node announces that it accepts [`Purpose::DataLane`].
+const HAS_TWO_LANES: u32 = 8;
+
+/// The extension whose data is [`Handshake::expected_name`].
+const EXPECTED_NAME: u32 = 6;
+
 /// The format of a handshake, with its number in the encoding. The reply has the same format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Format {
@@ -63,6 +69,8 @@ pub(crate) enum Purpose {
     Ask = 1,
     /// Fetches a snapshot.
     Fetch = 2,
+    /// Sends log entries and forwarded writes, beside a connection with [`Self::Replicate`] for all other messages.
+    DataLane = 3,
 }
 
 fn encode_mark(mark: Mark, encoder: &mut Encoder<'_>) {
@@ -94,8 +102,12 @@ pub(crate) struct Handshake {
     pub(crate) reads_reports: bool,
     /// Whether the node responds to [`super::request::PeerRequest::Report`]. Other nodes would log the request as an error.
     pub(crate) is_observable: bool,
+    /// Whether the node accepts [`Purpose::DataLane`], and knows the messages that came with it.
+    pub(crate) has_two_lanes: bool,
     /// The command line of the node, whose options the hints for this node must name.
     pub(crate) front_end: FrontEnd,
+    /// The name of the member that the connecting node expects at this address. Releases up to 0.5 do not send it.
+    pub(crate) expected_name: Option<String>,
 }
 
 impl fmt::Display for Handshake {
@@ -122,6 +134,8 @@ impl Handshake {
             supports: SupportedVersions::OWN,
             reads_reports: true,
             is_observable: true,
+            expected_name: None,
+            has_two_lanes: true,
             front_end: FrontEnd::of_process(),
         }
     }
@@ -167,8 +181,10 @@ impl Handshake {
             let all = [
                 self.reads_reports.then_some((READS_REPORTS, "")),
                 self.is_observable.then_some((IS_OBSERVABLE, "")),
+                self.has_two_lanes.then_some((HAS_TWO_LANES, "")),
                 self.program_commit.as_deref().map(|commit| (PROGRAM_COMMIT, commit)),
                 (self.front_end != FrontEnd::Serve).then_some((FRONT_END, self.front_end.name())),
+                self.expected_name.as_deref().map(|name| (EXPECTED_NAME, name)),
             ];
             let extensions = all.into_iter().flatten();
             encoder.count(extensions.clone().count());
@@ -195,6 +211,7 @@ impl Handshake {
             0 => Purpose::Replicate,
             1 => Purpose::Ask,
             2 => Purpose::Fetch,
+            3 => Purpose::DataLane,
             other => return Err(DecodeError::unknown("purpose", other)),
         };
         let cluster = decoder.u64("cluster")?;
@@ -209,6 +226,8 @@ impl Handshake {
             supports: SupportedVersions::FIRST,
             reads_reports: false,
             is_observable: false,
+            expected_name: None,
+            has_two_lanes: false,
             front_end: FrontEnd::Serve,
         };
         if format == Format::Extensible {
@@ -217,8 +236,11 @@ impl Handshake {
                 let kind = decoder.u32("kind of extension")?;
                 handshake.reads_reports |= kind == READS_REPORTS;
                 handshake.is_observable |= kind == IS_OBSERVABLE;
+                handshake.has_two_lanes |= kind == HAS_TWO_LANES;
                 if kind == PROGRAM_COMMIT {
                     handshake.program_commit = Some(decoder.text("commit")?);
+                } else if kind == EXPECTED_NAME {
+                    handshake.expected_name = Some(decoder.text("expected name")?);
                 } else if kind == FRONT_END {
                     handshake.front_end = FrontEnd::from_name(&decoder.text("front end")?);
                 } else {
@@ -397,6 +419,8 @@ mod tests {
             supports: SupportedVersions::OWN,
             reads_reports: false,
             is_observable: false,
+            expected_name: None,
+            has_two_lanes: false,
             front_end: FrontEnd::Serve,
         }
     }

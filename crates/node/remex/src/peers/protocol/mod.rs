@@ -10,8 +10,8 @@
 //! - Snapshots use separate connections, and so do the reports for [`crate::monitor`].
 //! - If peers and clients share a port, another listener passes the peer connections to the node ([`port`]).
 //!
-//! Each node opens a connection to every other member and sends its messages there
-//! ([`crate::peers::connections`]). So two members have one TCP connection for each direction.
+//! Each node opens two connections to every other member, one for each [`Lane`](remex_consensus::Lane), and sends its messages
+//! there ([`crate::peers::connections`]). A member of release 0.5 or earlier gets all messages on one connection.
 //! [`crate::membership::listener`] accepts connections.
 //!
 //! Messages can be lost when a connection breaks. The consensus protocol sends important messages again. All
@@ -27,5 +27,6 @@ pub(crate) mod first_state;
 pub(crate) mod frame;
 pub(crate) mod handshake;
 pub(crate) mod port;
+pub(crate) mod renewals;
 pub(crate) mod request;
 pub(crate) mod response;

@@ -87,6 +87,8 @@ mod tests {
             supports: SupportedVersions::OWN,
             reads_reports: true,
             is_observable: true,
+            expected_name: None,
+            has_two_lanes: true,
             front_end: remex_input::hint::FrontEnd::Serve,
         };
         let mut out = Vec::new();

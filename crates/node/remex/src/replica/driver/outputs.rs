@@ -27,7 +27,6 @@ use crate::disk::replica_storage::{NodeStorage, SnapshotDir};
 use crate::peers::cluster::Cluster;
 use crate::peers::no_leader::{explain_timeout, no_leader, unconfirmed};
 use crate::peers::protocol::frame;
-use crate::replica::committed::is_only_voter;
 use crate::replica::snapshots::{SnapshotFetcher, SnapshotServer};
 use crate::shared::clock::LogClock;
 use crate::shared::driver_inbox::{ChangeError, DriverInbox, ResponseSender};
@@ -246,10 +245,8 @@ impl OutputHandler {
             return;
         }
         self.recoverable = core.applied();
-        // The only voter needs no record, because it commits its whole log again without any other node.
-        if !is_only_voter(core.membership(), self.cluster.local_member.id) {
-            self.applied_file.write(core.applied_mark());
-        }
+        // The only voter commits its whole log again, but needs the record to tell damage from an incomplete last write.
+        self.applied_file.write(core.applied_mark());
     }
 
     /// Passes the effects of an entry with commands to the metrics, the checks of requests, and the watchers.

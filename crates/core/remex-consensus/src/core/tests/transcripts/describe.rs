@@ -182,6 +182,9 @@ fn describe_message(message: &Message) -> String {
             format!("forward of {count} write{} for term {term}", if count == 1 { "" } else { "s" })
         }
         Message::ForwardRefused { .. } => "forward refused".to_owned(),
+        Message::Busy { .. } | Message::Receiving { .. } | Message::Resigned { .. } => {
+            message.name().to_owned()
+        }
         Message::ReadRequest { context, .. } => format!("read request {context}"),
         Message::ReadResponse { context, index, .. } => {
             format!("read response {context}: read after applying entry {index}")

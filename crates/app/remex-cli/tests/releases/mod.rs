@@ -1,7 +1,7 @@
 //! The promises to the users of each release: their programs compile, and their data opens whole.
 //!
-//! Each release has a folder with the name of its commit: `e368541c` is 0.1, `8e65259d` is 0.2, `172ec683` is 0.3, and
-//! `a592fc25` is 0.4. `cargo xtask freeze` has written these files:
+//! Each release has a folder with the name of its commit: `e368541c` is 0.1, `8e65259d` is 0.2, `172ec683` is 0.3,
+//! `a592fc25` is 0.4, and `3974b372` is 0.5. `cargo xtask freeze` has written these files:
 //!
 //! | file | content |
 //! |---|---|
@@ -79,4 +79,16 @@ mod _172ec683 {
 mod _a592fc25 {
     include!("a592fc25/api.rs");
     include!("a592fc25/programs.rs");
+}
+
+#[expect(clippy::allow_attributes, reason = "`expect` cannot cover all warnings")]
+#[allow(
+    warnings,
+    clippy::all,
+    clippy::restriction,
+    reason = "frozen code, which only has to compile"
+)]
+mod _3974b372 {
+    include!("3974b372/api.rs");
+    include!("3974b372/programs.rs");
 }

@@ -7,10 +7,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::{Request, StatusCode};
 use http_body_util::Full;
+use remex_tls::dns::LookupError;
 use tokio::time::{Instant, timeout_at};
 
 use crate::error::UNKNOWN_OUTCOME_HINT;
-use crate::pool::{Cause, Failure, Pool, ResponseHead, UnknownHost};
+use crate::pool::{Cause, Failure, Pool, ResponseHead};
 use crate::response::check_status;
 use crate::{Call, Client, Code, Endpoint, Error, Outcome, Response, Token};
 
@@ -85,6 +86,9 @@ impl Client {
         let mut error = match timeout_at(deadline, work).await {
             Ok(Ok(done)) => return Ok(done),
             Ok(Err(failure)) => describe_failure(endpoint, call, failure),
+            Err(_elapsed) if !pool.has_address.load(Ordering::Relaxed) => {
+                not_sent(endpoint, LookupError::pending(endpoint.host()).into())
+            }
             Err(_elapsed) => {
                 let waited_ms = start.elapsed().as_millis();
                 let detail = format!("no response from {endpoint} within {waited_ms} ms");
@@ -118,7 +122,7 @@ pub(crate) fn describe_failure(endpoint: &Endpoint, call: &Call, failure: Failur
     }
 }
 
-fn not_sent(endpoint: &Endpoint, cause: Cause) -> Error {
+pub(crate) fn not_sent(endpoint: &Endpoint, cause: Cause) -> Error {
     let hint = if cause.is::<hyper::Error>() {
         // The server accepted the connection, but closed it before the client sent the request. A port for peers does
         // this.
@@ -128,7 +132,9 @@ fn not_sent(endpoint: &Endpoint, cause: Cause) -> Error {
         .is_some_and(|it| it.kind() == io::ErrorKind::InvalidData)
     {
         "if the node runs without TLS, use http:// and no certificates"
-    } else if cause.is::<UnknownHost>() {
+    } else if cause.downcast_ref().is_some_and(LookupError::is_unanswered) {
+        "check the name servers in /etc/resolv.conf, or use an IP address or a longer timeout"
+    } else if cause.is::<LookupError>() {
         "check the host name of the endpoint"
     } else {
         "start the node, or use another endpoint"

@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::access::Access;
 use crate::call::Call;
+use crate::lookup::FirstLookup;
 use crate::pool::Pool;
 use crate::session::Sessions;
 use crate::{Code, Endpoint, Error, Outcome, Response, Token, retry};
@@ -22,7 +23,7 @@ pub struct Options {
     /// Timeout of a call, including all attempts and pauses. The node gets a slightly shorter timeout: its
     /// error response shows the cause, and whether a write was applied.
     pub timeout: Duration,
-    /// Timeout for connecting to an endpoint. The client then tries the next endpoint.
+    /// Timeout for connecting to an endpoint, without the lookup of its host name. The client then tries the next endpoint.
     pub connect_timeout: Duration,
     /// Number of retries after all endpoints have failed once.
     pub retries: u32,
@@ -56,18 +57,20 @@ struct Shared {
     last_leader_search: Mutex<Option<Instant>>,
     sessions: Sessions,
     access: Access,
+    first_lookup: FirstLookup,
     options: Options,
 }
 
 impl Client {
-    /// Creates a client with default options. The client connects when it sends the first call.
+    /// Creates a client with default options. The client connects when it sends the first call. The timeout of that
+    /// call starts after the lookup of the host names, which can take up to 30 s if name servers are silent.
     ///
     /// # Errors
     /// Returns an error if `endpoints` is not a list of URLs or `host:port`, separated by commas.
     pub fn connect(endpoints: &str) -> Result<Self, Error> {
         let list = Endpoint::parse_list(endpoints)
             .map_err(|error| Error::bad_request(error.to_string()).caused_by(error))?;
-        Self::new(list, Options::default())
+        Self::new(list, Options::default()).inspect(Self::exclude_lookup_from_timeout)
     }
 
     /// Creates a client. The client connects when it sends the first call.
@@ -86,6 +89,7 @@ impl Client {
             last_leader_search: Mutex::default(),
             sessions: Sessions::default(),
             access: Access::default(),
+            first_lookup: FirstLookup::default(),
             options,
         };
         Ok(Self { shared: Arc::new(shared) })
@@ -116,10 +120,12 @@ impl Client {
     }
 
     fn authenticated(&self, token: &Token) -> Result<Self, Error> {
-        Self::new(
-            self.endpoints().map(|it| it.clone().with_token(token.clone())).collect(),
-            *self.options(),
-        )
+        let endpoints = self.endpoints().map(|it| it.clone().with_token(token.clone()));
+        let client = Self::new(endpoints.collect(), *self.options())?;
+        if self.first_lookup().is_excluded.load(Ordering::Relaxed) {
+            client.exclude_lookup_from_timeout();
+        }
+        Ok(client)
     }
 
     /// Passes the notices of nodes to `show`, for example that a request has raised the cluster version. It applies to this
@@ -157,6 +163,7 @@ impl Client {
     /// # Errors
     /// See [`Client::send`].
     pub async fn send_within(&self, call: &Call, timeout: Duration) -> Result<Response, Error> {
+        let timeout = self.wait_for_lookup(timeout).await?;
         let deadline = Instant::now() + timeout;
         let has_others = self.shared.pools.len() > 1;
         let may_retry = self.options().retries > 0 || has_others;
@@ -207,7 +214,7 @@ impl Client {
                     .attempt(&shared.pools[position], &Call::read("/version"), deadline)
                     .await;
                 if probed.is_ok_and(|response| response.text("remex-served-by") == Some(&leader)) {
-                    shared.preferred.store(position, Ordering::Relaxed);
+                    client.prefer(position);
                 }
             });
         }
@@ -250,6 +257,7 @@ impl Client {
     where
         F: Future<Output = Result<T, Error>>,
     {
+        let timeout = self.wait_for_lookup(timeout).await?;
         let options = self.options();
         let (start, mut round) = (Instant::now(), 0);
         let deadline = start + timeout;
@@ -316,7 +324,7 @@ impl Client {
                 Ok(response) => {
                     access.record_success(call);
                     if !errors.is_empty() {
-                        self.shared.preferred.store(position, Ordering::Relaxed);
+                        self.prefer(position);
                     }
                     return Ok(response);
                 }
@@ -342,8 +350,18 @@ impl Client {
     /// # Errors
     /// Returns an error if no response arrives in time.
     pub async fn once(&self, call: &Call) -> Result<Response, Error> {
-        let deadline = Instant::now() + self.options().timeout;
+        let timeout = self.wait_for_lookup(self.options().timeout).await?;
+        let deadline = Instant::now() + timeout;
         self.exchange(&self.shared.pools[0], call, deadline).await
+    }
+
+    /// Lets the next calls start with the endpoint at this position.
+    pub(crate) fn prefer(&self, position: usize) {
+        self.shared.preferred.store(position, Ordering::Relaxed);
+    }
+
+    pub(crate) fn first_lookup(&self) -> &FirstLookup {
+        &self.shared.first_lookup
     }
 
     pub(crate) fn sessions(&self) -> &Sessions {

@@ -177,11 +177,18 @@ impl Error {
         if details.len() > 1 {
             error.problem.detail =
                 format!("all {} endpoints failed: {}", details.len(), details.join("; "));
-            if error.outcome == Outcome::NotApplied && error.code != Code::CERTIFICATE_REFUSED {
+            let has_own_hint = error.code == Code::CERTIFICATE_REFUSED || error.is_unresolved();
+            if error.outcome == Outcome::NotApplied && !has_own_hint {
                 error = error.hint("start these nodes, or use other endpoints");
             }
         }
         error
+    }
+
+    /// Returns whether the lookup of a host name is the cause.
+    #[doc(hidden)]
+    pub fn is_unresolved(&self) -> bool {
+        std::error::Error::source(self).is_some_and(|it| it.is::<crate::dns::LookupError>())
     }
 
     /// Returns whether the error is the response of a Remex node.

@@ -150,6 +150,8 @@ impl Client {
     /// # Panics
     /// Panics if it is called outside of a tokio runtime.
     pub async fn keep_lease(&self, ttl: Duration) -> Result<KeptLease, Error> {
+        // A slow lookup must not count as a part of the time to live.
+        self.wait_for_lookup(self.options().timeout).await?;
         let asked_at = Instant::now();
         let grant = GrantLease { ttl, ..GrantLease::default() };
         Ok(KeptLease::start(self.clone(), self.grant_lease(&grant).await?, asked_at))

@@ -77,6 +77,7 @@ mod kube;
 mod lease;
 mod list;
 mod lock;
+mod lookup;
 mod members;
 mod monitor;
 mod names;
@@ -136,6 +137,8 @@ pub use patch::{Patch, PatchResult};
 pub use put::{Condition, Put, PutResult};
 pub use remex_input::moment::Moment;
 pub use remex_tls::ClientTls;
+#[doc(hidden)]
+pub use remex_tls::dns;
 pub use response::Response;
 pub use revert::{Revert, Reverted};
 pub use settings::SettingAction;

@@ -1,8 +1,7 @@
 //! The connections to an endpoint. They stay open between requests. Each has one request at a time.
 
 use std::io;
-use std::net::SocketAddr;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
@@ -12,7 +11,7 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
-use tokio::net::lookup_host;
+use remex_tls::dns;
 use tokio::time::timeout;
 
 use crate::names::NameSupport;
@@ -34,11 +33,6 @@ pub(crate) enum Failure {
     Lost(Cause),
 }
 
-/// The host name of an endpoint has no address.
-#[derive(Debug, thiserror::Error)]
-#[error("the host name cannot be resolved: {0}")]
-pub(crate) struct UnknownHost(io::Error);
-
 /// A response whose body has not been read yet.
 #[derive(Debug)]
 pub(crate) struct ResponseHead {
@@ -54,8 +48,8 @@ pub(crate) struct Pool {
     pub(crate) names: NameSupport,
     connect_timeout: Duration,
     idle: Mutex<Vec<SendRequest<Full<Bytes>>>>,
-    /// The result of the last successful lookup of the host name.
-    addresses: Mutex<Vec<SocketAddr>>,
+    /// Whether an address of the endpoint was ever known. Until then, no request can have been sent.
+    pub(crate) has_address: AtomicBool,
     /// See [`Client::on_notice`](crate::Client::on_notice).
     pub(crate) show_notice: OnceLock<fn(&str)>,
     /// See [`Client::request_terminal_hints`](crate::Client::request_terminal_hints).
@@ -65,11 +59,11 @@ pub(crate) struct Pool {
 impl Pool {
     pub(crate) fn new(endpoint: Endpoint, connect_timeout: Duration) -> Self {
         Self {
+            has_address: AtomicBool::new(!dns::is_name(&endpoint.authority())),
             endpoint,
             names: NameSupport::default(),
             connect_timeout,
             idle: Mutex::default(),
-            addresses: Mutex::default(),
             show_notice: OnceLock::new(),
             wants_terminal_hints: AtomicBool::new(false),
         }
@@ -119,10 +113,9 @@ impl Pool {
     }
 
     async fn open(&self) -> Result<SendRequest<Full<Bytes>>, Cause> {
+        let addresses = dns::resolve(&self.endpoint.authority()).await?;
+        self.has_address.store(true, Ordering::Relaxed);
         let connecting = async {
-            let target = (self.endpoint.host(), self.endpoint.port());
-            let lookup = async { Ok(lookup_host(target).await?.collect()) };
-            let addresses = self.resolve(lookup).await.map_err(UnknownHost)?;
             Ok::<_, Cause>(self.endpoint.start(remex_tls::connect_tcp(&*addresses).await?).await?)
         };
         let stream = timeout(self.connect_timeout, connecting).await.map_err(|_elapsed| {
@@ -137,23 +130,9 @@ impl Pool {
         Ok(sender)
     }
 
-    /// Returns the addresses that `lookup` finds. If it fails or needs half of the time for a connection, returns the last
-    /// known addresses, so that an outage of DNS does not separate a running client from its cluster.
-    async fn resolve(
-        &self,
-        lookup: impl Future<Output = io::Result<Vec<SocketAddr>>>,
-    ) -> io::Result<Vec<SocketAddr>> {
-        let known = lock(&self.addresses).clone();
-        let found = if known.is_empty() {
-            lookup.await?
-        } else {
-            let Ok(Ok(found)) = timeout(self.connect_timeout / 2, lookup).await else {
-                return Ok(known);
-            };
-            found
-        };
-        lock(&self.addresses).clone_from(&found);
-        Ok(found)
+    /// Opens a connection for a later request. Returns whether the endpoint has accepted it.
+    pub(crate) async fn open_idle(&self) -> bool {
+        self.open().await.map(|connection| self.keep_idle(connection)).is_ok()
     }
 
     /// Reads the body of the response, and keeps the connection open.
@@ -191,24 +170,4 @@ impl Pool {
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().expect("no thread panics while it holds the lock")
-}
-
-#[cfg(test)]
-mod tests {
-    use std::future::{pending, ready};
-
-    use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn resolve_follows_new_addresses_and_keeps_them_while_lookups_fail() {
-        let pool = Pool::new("n1".parse().unwrap(), Duration::from_secs(2));
-        let failure = || ready(Err(io::Error::other("no answer")));
-        pool.resolve(failure()).await.unwrap_err();
-        for address in ["10.0.0.1:7480", "10.0.0.2:7480"] {
-            let found: Vec<SocketAddr> = vec![address.parse().unwrap()];
-            assert_eq!(pool.resolve(ready(Ok(found.clone()))).await.unwrap(), found);
-            assert_eq!(pool.resolve(failure()).await.unwrap(), found);
-            assert_eq!(pool.resolve(pending()).await.unwrap(), found);
-        }
-    }
 }

@@ -10,7 +10,7 @@ use http::header::{CONTENT_TYPE, TE};
 use http::uri::{Authority, Scheme};
 use http::{HeaderMap, HeaderName, HeaderValue, Request, Uri};
 use percent_encoding::percent_decode;
-use remex_tls::{ClientTls, connect_tcp, explain_refusal};
+use remex_tls::{ClientTls, connect_tcp, dns, explain_refusal};
 use tokio::io::BufReader;
 
 use crate::frame::{self, Encode, PREFIX_BYTES};
@@ -46,7 +46,8 @@ impl Client {
     /// [`Code::Unavailable`] with the cause.
     pub async fn connect(address: &str, tls: Option<&ClientTls>) -> Result<Self, Status> {
         let authority: Authority = address.parse().map_err(unavailable)?;
-        let socket = connect_tcp(address).await.map_err(unavailable)?;
+        let addresses = dns::resolve(address).await.map_err(unavailable)?;
+        let socket = connect_tcp(&*addresses).await.map_err(unavailable)?;
         socket.set_nodelay(true).map_err(unavailable)?;
         let (scheme, stream) = match tls {
             Some(tls) => {

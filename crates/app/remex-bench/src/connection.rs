@@ -30,7 +30,8 @@ pub(crate) struct Connection {
 
 impl Connection {
     pub(crate) async fn open(endpoint: &Endpoint) -> io::Result<Self> {
-        let stream = remex_tls::connect_tcp((endpoint.host(), endpoint.port())).await?;
+        let addresses = remex_tls::dns::resolve(&endpoint.authority()).await?;
+        let stream = remex_tls::connect_tcp(&*addresses).await?;
         let stream = endpoint.start(stream).await?;
         Ok(Self { stream, buffer: Vec::with_capacity(4096), parsed: 0, body: Vec::new() })
     }

@@ -58,7 +58,8 @@ impl Watcher {
         from: Option<u64>,
     ) -> io::Result<Self> {
         let options = from.map(|revision| format!("&prev&from={revision}")).unwrap_or_default();
-        let socket = remex_tls::connect_tcp((endpoint.host(), endpoint.port())).await?;
+        let addresses = remex_tls::dns::resolve(&endpoint.authority()).await?;
+        let socket = remex_tls::connect_tcp(&*addresses).await?;
         let mut stream = endpoint.start(socket).await?;
         let request = format!(
             "GET /v1/watch?prefix={}{options} HTTP/1.1\r\n{}connection: close\r\n\

@@ -64,7 +64,7 @@ impl<'a> Requester<'a> {
         let requester = Self::open(globals)?;
         let timeout = globals.timeout.unwrap_or(Duration::MAX).min(request_timeout());
         let options = Options { timeout, retries: globals.retries, ..Options::default() };
-        let client = new_client(requester.client.endpoints().cloned().collect(), options)?;
+        let client = new_client(requester.client.endpoints().cloned().collect(), options, globals)?;
         Ok(Self { client, ..requester })
     }
 
@@ -103,12 +103,17 @@ impl<'a> Requester<'a> {
     ) -> Result<Self, Failure> {
         let timeout = globals.timeout.unwrap_or_else(request_timeout);
         let options = Options { timeout, retries: globals.retries, ..Options::default() };
-        Ok(Self { globals, client: new_client(endpoints, options)?, deadline })
+        Ok(Self { globals, client: new_client(endpoints, options, globals)?, deadline })
     }
 
     /// Returns the remaining time of `--timeout`, or `default` without that option.
     pub(crate) fn time_left(&self, default: Duration) -> Duration {
         self.deadline.map_or(default, |deadline| deadline.saturating_duration_since(Instant::now()))
+    }
+
+    /// Like [`look_up`], within `--timeout`.
+    pub(crate) async fn look_up(&self, endpoint: &Endpoint) {
+        look_up(endpoint, self.time_left(Duration::MAX)).await;
     }
 
     /// Waits until `--timeout` has passed. Never returns without that option.
@@ -189,8 +194,22 @@ impl<'a> Requester<'a> {
     }
 }
 
-fn new_client(endpoints: Vec<Endpoint>, options: Options) -> Result<Client, Error> {
+/// Resolves the host name of an endpoint before a request with a short time limit, which then reports a failure. Leaves a
+/// tenth of the time for that request.
+pub(crate) async fn look_up(endpoint: &Endpoint, time_left: Duration) {
+    let limit = time_left - time_left / 10;
+    drop(tokio::time::timeout(limit, remex_tls::dns::resolve(&endpoint.authority())).await);
+}
+
+fn new_client(
+    endpoints: Vec<Endpoint>,
+    options: Options,
+    globals: &Globals,
+) -> Result<Client, Error> {
     let client = Client::new(endpoints, options)?;
+    if globals.timeout.is_none() {
+        client.exclude_lookup_from_timeout();
+    }
     client.on_notice(show_notice);
     client.request_terminal_hints();
     Ok(client)

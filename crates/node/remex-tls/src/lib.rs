@@ -1,4 +1,4 @@
-//! Certificates, TCP and TLS connections, join tokens and the peer secret. The only crate that uses the TLS library.
+//! Certificates, lookups of host names, TCP and TLS connections, join tokens and the peer secret. The only crate that uses the TLS library.
 //!
 //! Invariants:
 //! - A certificate belongs to a node if its subject has `OU=remex-node`. Its common name is then the name of the node.
@@ -14,6 +14,8 @@ mod authority;
 mod certificate;
 mod client;
 mod client_files;
+#[doc(hidden)]
+pub mod dns;
 mod files;
 mod foreign;
 mod join_token;

@@ -12,7 +12,7 @@ use tokio::time::timeout;
 const ATTEMPT_DELAY: Duration = Duration::from_millis(200);
 
 /// Connects like [`TcpStream::connect`], but an address that drops packets delays the next address only by 200 ms.
-/// The caller sets the time limit.
+/// The caller sets the time limit, and should resolve a host name before that limit starts.
 ///
 /// # Errors
 /// Fails if the host name cannot be resolved, or if all its addresses fail.

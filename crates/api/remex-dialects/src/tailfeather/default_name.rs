@@ -4,8 +4,8 @@
 
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 
+use remex_client::dns;
 use remex_model::MemberView;
-use tokio::net::lookup_host;
 
 use super::convert::with_port;
 use crate::command_line::address::Address;
@@ -65,6 +65,6 @@ async fn is_local(address: &Address) -> bool {
 
 /// A host that cannot be found has no addresses, and so selects no member.
 async fn resolve(address: &Address) -> Vec<SocketAddr> {
-    let found = lookup_host(format!("{}:{}", address.host, address.port)).await;
-    found.map(Vec::from_iter).unwrap_or_default()
+    let found = dns::resolve(&format!("{}:{}", address.host, address.port)).await;
+    found.unwrap_or_default()
 }

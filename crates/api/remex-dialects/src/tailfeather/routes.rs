@@ -11,12 +11,12 @@ use axum::routing::any;
 use axum::{Extension, Router};
 use http::StatusCode;
 use http::request::Parts;
+use remex_client::dns;
 use remex_http::mount::{Availability, Call, Protocol, Route, ServerState};
 use remex_model::auth::Need;
 use remex_model::{
     Command, Error, ErrorCode, Key, MemberAction, NodeRole, Outcome, Predicate, Value, Write,
 };
-use tokio::net::lookup_host;
 
 use super::convert::{self, ReadMode, json_response};
 use super::equal::equal;
@@ -231,18 +231,21 @@ impl Operation<'_> {
     /// Returns the peer address of the node with this client address. Returns `None` if no node answers yet.
     async fn peer_address(&self, address: &str) -> Result<Option<String>, Error> {
         let Some(peer_lookup) = self.server.peer_lookup else { return Ok(None) };
-        let until = self.call.deadline().min(Instant::now() + PEER_LOOKUP_TIMEOUT);
-        let lookup = peer_lookup(format!("http://{address}"), self.server.client_tls(), until);
-        match api::within(until, lookup).await {
-            Ok(peer_address) => return Ok(Some(peer_address)),
-            Err(error) if matches!(error.code, ErrorCode::NotReady | ErrorCode::Timeout) => {}
-            Err(error) => return Err(error),
-        }
-        lookup_host(address).await.map(|_addresses| None).map_err(|error| {
+        // With a slow name server, a running node would otherwise seem not to answer.
+        dns::resolve(address).await.map_err(|error| {
             let detail = format!("the host of {address} cannot be found: {error}");
             Error::new(ErrorCode::BadRequest, detail)
                 .hint("check the URL; if the URL is correct, start the node first")
-        })
+        })?;
+        let until = self.call.deadline().min(Instant::now() + PEER_LOOKUP_TIMEOUT);
+        let lookup = peer_lookup(format!("http://{address}"), self.server.client_tls(), until);
+        match api::within(until, lookup).await {
+            Ok(peer_address) => Ok(Some(peer_address)),
+            Err(error) if matches!(error.code, ErrorCode::NotReady | ErrorCode::Timeout) => {
+                Ok(None)
+            }
+            Err(error) => Err(error),
+        }
     }
 
     /// Replaces the default name of a member with its id.

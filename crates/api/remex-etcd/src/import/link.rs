@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use remex_model::{Admin, Service};
-use remex_tls::ClientTls;
+use remex_tls::{ClientTls, dns};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::client::{Client, Receiver, Sender};
@@ -80,6 +80,11 @@ impl Link {
     pub fn in_process(service: Arc<dyn Service>, admin: Arc<dyn Admin>) -> Self {
         let in_process = Some(InProcess::new(service, admin));
         Self { members: Vec::new(), credentials: Credentials::None, client: None, in_process }
+    }
+
+    /// Returns `host:port` of each member.
+    pub(super) fn addresses(&self) -> Vec<String> {
+        self.members.iter().map(|(address, _)| address.clone()).collect()
     }
 
     /// Sends a request, and repeats it after temporary errors.
@@ -169,6 +174,9 @@ impl Link {
         let unreachable = |reason: &str| {
             Status::new(Code::Unavailable, format!("cannot connect to {address}: {reason}"))
         };
+        // A slow name server must not use up the time for the connection, or delay each member in turn.
+        dns::prefetch(&self.addresses());
+        dns::resolve(address).await.map_err(|error| unreachable(&error.to_string()))?;
         let client = match timeout(CONNECT_TIMEOUT, Client::connect(address, tls.as_ref())).await {
             Ok(connected) => connected.map_err(|status| unreachable(status.message()))?,
             Err(_) => return Err(unreachable("no response")),

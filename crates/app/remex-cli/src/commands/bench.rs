@@ -4,6 +4,7 @@ use std::io::IsTerminal;
 use std::time::Duration;
 
 use clap::Args;
+use futures_util::future::join_all;
 use remex_bench::{Failed, Operation, Plan, Protocol};
 use remex_client::{Call, Consistency, Method};
 use serde_json::{Value, json};
@@ -12,7 +13,7 @@ use super::cluster::status::{self, Cause};
 use crate::commands::dry_run::{self, DryRun};
 use crate::commands::transfer::counted;
 use crate::options::Globals;
-use crate::requester::{Requester, request_timeout};
+use crate::requester::{Requester, look_up, request_timeout};
 use crate::runtime;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
@@ -71,6 +72,9 @@ impl Bench {
         if self.dry_run.is_on {
             return preview(&Requester::open(globals)?, &plan).await;
         }
+        // The first lookup of a host name is no part of the measurement.
+        let limit = globals.timeout.unwrap_or(std::time::Duration::MAX);
+        join_all(plan.endpoints.iter().map(|endpoint| look_up(endpoint, limit))).await;
         runtime::raise_open_files_limit();
         let show_progress = !globals.quiet && std::io::stderr().is_terminal();
         let protocol = plan.protocol;

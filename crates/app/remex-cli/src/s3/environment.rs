@@ -4,10 +4,13 @@ use std::collections::BTreeMap;
 use std::error::Error;
 use std::io;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, Checksum};
 use object_store::{Certificate, ClientConfigKey, ClientOptions, RetryConfig};
+
+use super::resolver::Resolver;
 
 /// The sets of variables that each select a source of credentials. Without one, `object_store` would contact the metadata
 /// address of a cloud.
@@ -35,16 +38,21 @@ impl Environment {
     }
 
     /// Returns the settings of a client. Refuses values that `object_store` cannot put into a request.
-    pub(super) fn builder(&self, timeout: Duration) -> io::Result<AmazonS3Builder> {
+    pub(super) fn builder(
+        &self,
+        timeout: Duration,
+        resolver: Resolver,
+    ) -> io::Result<AmazonS3Builder> {
         if !CREDENTIALS.iter().any(|names| names.iter().all(|name| self.0.contains_key(*name))) {
             return Err(io::Error::other(
                 "the process has no credentials for S3; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
             ));
         }
         let retries = RetryConfig { max_retries: 2, retry_timeout: timeout, ..Default::default() };
+        let options = self.client_options()?.with_timeout(timeout);
         let mut builder = AmazonS3Builder::new()
             .with_retry(retries)
-            .with_client_options(self.client_options()?.with_timeout(timeout))
+            .with_client_options(options.with_dns_resolver(Arc::new(resolver)))
             // Some servers lack `DeleteObjects`.
             .with_disable_bulk_delete(true);
         let checksums = self.0.get("AWS_REQUEST_CHECKSUM_CALCULATION");
@@ -141,7 +149,7 @@ mod tests {
 
     #[test]
     fn invalid_variables_are_named_without_their_values() {
-        assert!(environment(&[]).builder(Duration::ZERO).is_ok());
+        assert!(environment(&[]).builder(Duration::ZERO, Resolver::default()).is_ok());
         for (name, value) in [
             ("AWS_ENDPOINT", "http://key:hidden@127.0.0.1:1"),
             ("AWS_ENDPOINT_URL", "hidden:9000"),
@@ -150,11 +158,15 @@ mod tests {
             ("AWS_CA_BUNDLE", "missing.pem"),
             ("AWS_CA_BUNDLE", "Cargo.toml"),
         ] {
-            let error =
-                environment(&[(name, value)]).builder(Duration::ZERO).unwrap_err().to_string();
+            let error = environment(&[(name, value)])
+                .builder(Duration::ZERO, Resolver::default())
+                .unwrap_err()
+                .to_string();
             assert!(error.starts_with(name) && !error.contains("hidden"), "{error}");
         }
-        let error = Environment::new(std::iter::empty()).builder(Duration::ZERO).unwrap_err();
+        let error = Environment::new(std::iter::empty())
+            .builder(Duration::ZERO, Resolver::default())
+            .unwrap_err();
         assert!(error.to_string().contains("no credentials"));
     }
 

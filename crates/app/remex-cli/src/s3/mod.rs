@@ -6,6 +6,8 @@
 mod bucket;
 #[cfg(feature = "s3")]
 mod environment;
+#[cfg(feature = "s3")]
+mod resolver;
 
 #[cfg(feature = "s3")]
 pub(crate) use self::bucket::open;

@@ -3,13 +3,14 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use remex::{Config, Node, offline};
 use remex_client::{ClientTls, Endpoint};
 use remex_input::hint::Hint::JoinList;
 use remex_input::hint::NodeOption::{PeerAdvertise, PeerListen};
 use tokio::time::sleep;
 
-use crate::requester::peer_address;
+use crate::requester::{look_up, peer_address};
 
 /// Log filters of users contain this name, so it does not follow the module.
 const LOG_TARGET: &str = "remex::commands::join";
@@ -26,8 +27,15 @@ const RETRY_PAUSE: Duration = Duration::from_secs(1);
 pub(crate) async fn resolve(config: &mut Config, urls: &[Endpoint], tls: Option<ClientTls>) {
     let is_member = offline::is_member(&config.data_dir);
     while !urls.is_empty() {
-        for url in urls {
-            match peer_address(&url.clone().with_optional_tls(tls.clone()), REQUEST_TIMEOUT).await {
+        let ask = async |url: &Endpoint| {
+            // A new node needs a complete list. A member gets slow names from `resolve_later`.
+            if !is_member {
+                look_up(url, Duration::MAX).await;
+            }
+            peer_address(&url.clone().with_optional_tls(tls.clone()), REQUEST_TIMEOUT).await
+        };
+        for (url, response) in urls.iter().zip(join_all(urls.iter().map(ask)).await) {
+            match response {
                 Ok(peer) => config.join.push(peer),
                 Err(failure) => {
                     tracing::info!(

@@ -124,6 +124,12 @@ fn node_of_another_cluster_is_refused_with_both_cluster_ids() {
     put(&cluster.nodes()[0], "color", "blue");
     assert_eq!(get(&cluster.nodes()[1], "color"), "blue");
     put(&other_node, "color", "red");
+    let other_endpoint = other_node.address().to_string();
+    for command in ["health", "doctor"] {
+        let output = super::run_on(&cluster.nodes()[0], &[command, "-e", &other_endpoint]);
+        assert_eq!(output.code, Some(8), "{output:?}");
+        assert!(names_both(&format!("{}{}", output.stdout, output.stderr)), "{output:?}");
+    }
     other_node.kill().unwrap();
     cluster.node(2).start().unwrap();
     cluster.wait_ready().unwrap();

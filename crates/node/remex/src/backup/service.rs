@@ -52,7 +52,10 @@ impl BackupService {
         let Some(replica) = self.local.running_replica() else { return false };
         let membership = replica.cluster.membership();
         let Some((member, _)) = membership.named(&job.member) else { return true };
-        matches!(replica.cluster.cause(member.id), Some(Cause::Unreachable | Cause::NoData))
+        matches!(
+            replica.cluster.cause(member.id),
+            Some(Cause::Unreachable | Cause::Unresolved | Cause::NoData)
+        )
     }
 
     /// Returns the error for a client.

@@ -23,6 +23,9 @@ pub(crate) const CONFIRM_LOG_MAX: Duration = Duration::from_secs(2);
 /// before the leader replaces the member.
 pub(crate) const GONE: Duration = Duration::from_secs(10);
 
+/// Time for which a new node without `--join` waits for former peers, which by default retry every second.
+pub(crate) const FORMER_PEERS_WAIT: Duration = Duration::from_secs(2);
+
 /// Longest normal duration of a start or restart. Before that, an unreachable member causes no warning.
 pub(crate) const START_MAX: Duration = Duration::from_secs(10);
 

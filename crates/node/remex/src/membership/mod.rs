@@ -8,6 +8,7 @@
 //! | [`changes`] | changes the membership of the whole cluster, through the leader |
 //! | [`certificates`] | issues join tokens and certificates |
 //! | [`conflict`] | detects listed nodes with the data of another cluster |
+//! | [`former_cluster`] | keeps a first node that has lost its data from serving a second cluster |
 //! | [`restored`] | delays the writes of a restored node until it has enough voters |
 //! | [`replacement`] | reports that this node replaces a member that has lost its data |
 //!
@@ -18,6 +19,7 @@ mod certificates;
 pub(crate) mod changes;
 mod conflict;
 pub(crate) mod errors;
+pub(crate) mod former_cluster;
 pub(crate) mod identity;
 mod joining;
 pub(crate) mod listener;

@@ -15,7 +15,13 @@ pub(super) type Sources<'a> = BTreeMap<NodeId, MutexGuard<'a, Source>>;
 
 /// Returns whether no node responds as this member, so that asking it for a report is useless.
 pub(super) fn is_absent(id: NodeId, problems: &[ClusterProblem]) -> bool {
-    let causes = [Cause::Unreachable, Cause::NoData, Cause::Certificate, Cause::Authentication];
+    let causes = [
+        Cause::Unreachable,
+        Cause::Unresolved,
+        Cause::NoData,
+        Cause::Certificate,
+        Cause::Authentication,
+    ];
     has_problem(id, &causes, problems)
 }
 

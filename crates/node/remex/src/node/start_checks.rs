@@ -11,6 +11,7 @@ use crate::disk::contents::Contents;
 use crate::disk::data_directory::{RESTORED, read_identity};
 use crate::disk::identity::{Identity, Phase};
 use crate::disk::protections::Protections;
+use crate::disk::second_cluster;
 use crate::membership::changes::naming::is_unnamed;
 use crate::{Config, OpenError};
 
@@ -70,6 +71,7 @@ pub(super) fn check_identity(config: &Config, identity: &Identity) -> Result<(),
         Phase::Removed { cluster } if !config.wait => Err(OpenError::Removed(format!(
             "this node ({own}, {id}) was removed from cluster {cluster}; {Rejoin}"
         ))),
+        Phase::Member { cluster, .. } => second_cluster::check(&config.data_dir, *cluster),
         _ => Ok(()),
     }
 }

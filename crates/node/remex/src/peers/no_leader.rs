@@ -64,9 +64,11 @@ pub(crate) fn lost_quorum(cluster: &Cluster) -> Option<ClusterProblem> {
     let mut voters: Vec<_> =
         membership.members().filter(|(_, role)| *role != VotingRole::Learner).collect();
     voters.sort_by_key(|(member, _)| &member.name);
+    let mut has_unresolved = false;
     for (member, _) in voters {
         let Some(Obstacle { cause, detail }) = cluster.obstacle(member.id) else { continue };
         let name = cluster.name(member.id);
+        has_unresolved |= cause == Cause::Unresolved;
         match cause {
             Cause::DiskFull => {}
             Cause::Unreachable => down.push(name),
@@ -98,8 +100,12 @@ pub(crate) fn lost_quorum(cluster: &Cluster) -> Option<ClusterProblem> {
             "{names}: running without data; start with the data directory of this cluster"
         ));
     }
-    steps.push("if they are lost permanently, run".to_owned());
     details.insert(0, format!("quorum lost: {state}, {} are needed", quorum.needed));
+    // Voters whose names are not resolved may still form a quorum, beside which a recovery would create a second cluster.
+    let command = (!has_unresolved).then_some("remex cluster recover --help");
+    if command.is_some() {
+        steps.push("if they are lost permanently, run".to_owned());
+    }
     let problem = ClusterProblem::new(None, "quorum_lost", details.join("; "), steps.join("; "));
-    Some(problem.with_command(Some("remex cluster recover --help")))
+    Some(problem.with_command(command))
 }

@@ -128,14 +128,12 @@ impl Builder {
     pub async fn open(self) -> Result<Store, OpenError> {
         let Self { mut config, listen, security, deadlines } = self;
         if let Some(listen) = listen {
-            let found = tokio::net::lookup_host(&listen).await;
-            config.peer_listen =
-                found.ok().and_then(|mut found| found.next()).ok_or_else(|| {
-                    OpenError::Config(format!(
-                        "cannot listen on `{listen}`: it is not an address; use host:port, for \
-                         example 127.0.0.1:7481"
-                    ))
-                })?;
+            let found = remex_tls::dns::resolve(&listen).await.map_err(|error| {
+                OpenError::Config(format!(
+                    "cannot listen on `{listen}`: {error}; use host:port, for example 127.0.0.1:7481"
+                ))
+            })?;
+            config.peer_listen = *found.first().expect("a resolved host has an address");
         }
         let node = Node::open_with(config, &security).await?;
         Ok(Store::new(node, deadlines))

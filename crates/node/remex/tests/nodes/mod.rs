@@ -8,6 +8,7 @@ mod data_dirs;
 mod false_frames;
 mod false_reports;
 mod first_start;
+mod former_cluster;
 mod membership;
 mod peers;
 mod pending_members;

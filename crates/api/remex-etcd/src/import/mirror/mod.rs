@@ -69,10 +69,12 @@ impl std::fmt::Debug for Mirror<'_> {
 impl<'a> Mirror<'a> {
     /// Returns an importer that makes its target read-only. `name` has the URLs of etcd.
     pub fn new(source: Link, name: String, target: Link, progress: &'a dyn Fn(Progress)) -> Self {
+        let mut store = Store::new(target, progress);
+        store.source_addresses = source.addresses();
         Self {
             source,
             name,
-            store: Store::new(target, progress),
+            store,
             accounts: None,
             is_checked: false,
             is_filling_gap: false,

@@ -33,6 +33,8 @@ pub(super) struct Store<'a> {
     pub(super) report: MirrorReport,
     /// The ids of the leases in the store.
     pub(super) leases: BTreeSet<i64>,
+    /// The addresses of etcd, whose lookup can be the reason for a late response.
+    pub(super) source_addresses: Vec<String>,
     importer: u64,
     number: u64,
     reported: Instant,
@@ -46,6 +48,7 @@ impl<'a> Store<'a> {
             state: MirrorResponse::default(),
             report: MirrorReport::default(),
             leases: BTreeSet::new(),
+            source_addresses: Vec::new(),
             importer: fastrand::u64(1..),
             number: 0,
             reported: Instant::now(),
@@ -130,7 +133,11 @@ impl<'a> Store<'a> {
         }
         let is_new = self.report.problem.is_empty();
         if is_new {
-            self.set_problem("etcd does not respond".to_owned());
+            let lookup =
+                self.source_addresses.iter().find_map(|it| remex_tls::dns::find_problem(it));
+            self.set_problem(
+                lookup.map_or("etcd does not respond".to_owned(), |it| it.to_string()),
+            );
         }
         let response = self.report_during(request).await?.map_err(Error::Source)?;
         if is_new {

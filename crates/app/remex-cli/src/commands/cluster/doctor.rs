@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use clap::Args;
 use futures_util::future::join_all;
-use remex_client::{Call, CheckResult, Client, Code, Diagnosis, Endpoint, Error, Finding};
+use remex_client::{Call, CheckResult, Client, Code, Diagnosis, Endpoint, Error, Finding, Node};
 
+use super::mixed_clusters;
 use super::status::mirror::MirrorStatus;
 use crate::options::Globals;
 use crate::requester::Requester;
@@ -31,7 +32,8 @@ the history, ports without TLS or users, and whatever refuses clients, on all me
 respond, but the cluster needs no quorum. The command changes nothing, and takes up to 6 seconds.
 With users, the checks of disk space, certificates and ports need the role root.
 
-Exit code 8 if there is a finding, also if no endpoint responds.
+Exit code 8 if there is a finding, also if no endpoint responds, or if the endpoints belong to
+different clusters.
 Output formats: table (default on a terminal), json (default otherwise).
 
 Examples:
@@ -55,14 +57,55 @@ impl Doctor {
     }
 }
 
-/// Asks the first endpoint that runs, belongs to a cluster, and can make a diagnosis.
+/// Compares the clusters of all endpoints, and adds the result to the diagnosis of one node.
 async fn diagnose(globals: &Globals) -> Result<Diagnosis, Failure> {
     let requester = Requester::open(globals)?;
-    let endpoints = globals.endpoints()?;
-    let timeout = requester.time_left(CONTACT_TIMEOUT).min(CONTACT_TIMEOUT);
-    let contact = async |it: &Endpoint| Client::for_node(it.clone(), timeout).node().await;
-    let nodes = join_all(endpoints.iter().map(contact)).await;
-    let mut nodes: Vec<_> = endpoints.into_iter().zip(nodes).collect();
+    let contact = async |endpoint: Endpoint| {
+        requester.look_up(&endpoint).await;
+        // The other half of the time is for the diagnosis of an endpoint that responds.
+        let timeout = (requester.time_left(Duration::MAX) / 2).min(CONTACT_TIMEOUT);
+        let node = Client::for_node(endpoint.clone(), timeout).node().await;
+        (endpoint, node)
+    };
+    let nodes = join_all(globals.endpoints()?.into_iter().map(contact)).await;
+    let mixed = find_mixed_clusters(&nodes);
+    let diagnosis = ask_one_node(&requester, nodes).await;
+    let Some(mixed) = mixed else { return diagnosis };
+    // The clusters have different users, so the refusal of a token must not hide this finding.
+    let mut diagnosis = diagnosis.unwrap_or_default();
+    let mut check = CheckResult::default();
+    check.name.clone_from(&mixed.check);
+    (check.expects, check.ok) = ("all endpoints belong to one cluster".into(), Some(false));
+    diagnosis.checks.insert(0, check);
+    diagnosis.findings.insert(0, mixed);
+    Ok(diagnosis)
+}
+
+fn find_mixed_clusters(nodes: &[(Endpoint, Result<Node, Error>)]) -> Option<Finding> {
+    let clusters = nodes
+        .iter()
+        .filter_map(|(endpoint, node)| Some((endpoint, node.as_ref().ok()?.cluster_id.as_deref())));
+    let clusters = mixed_clusters::describe(clusters)?;
+    let mut finding = Finding::default();
+    (finding.code, finding.check) = ("different_clusters".to_owned(), "endpoints".to_owned());
+    "critical".clone_into(&mut finding.severity);
+    "The endpoints belong to different clusters".clone_into(&mut finding.title);
+    finding.detail = format!(
+        "Clients get different data from them: {clusters}. The other checks cover only one of \
+         these clusters. Correct the list of endpoints. If a node has created a second cluster \
+         after the loss of its data, export the keys that you need from it, move its data \
+         directory aside, and let it join again. To repeat this check:"
+    );
+    "remex health".clone_into(&mut finding.fix);
+    Some(finding)
+}
+
+/// Asks the first endpoint that runs, belongs to a cluster, and can make a diagnosis.
+async fn ask_one_node(
+    requester: &Requester<'_>,
+    mut nodes: Vec<(Endpoint, Result<Node, Error>)>,
+) -> Result<Diagnosis, Failure> {
+    let globals = requester.globals;
     nodes.sort_by_key(|(_, node)| node.as_ref().map_or(2, |it| u8::from(it.cluster_id.is_none())));
     let (mut silent, mut refusal) = (Vec::new(), None);
     for (endpoint, node) in nodes {
@@ -116,6 +159,9 @@ fn refused(endpoint: &Endpoint, error: Error, globals: &Globals) -> Failure {
 
 fn no_response(endpoint: &Endpoint, error: &Error) -> Finding {
     let step = match error.code == Code::UNREACHABLE {
+        true if error.is_unresolved() => {
+            "Check the host name and the name servers in /etc/resolv.conf, or use an IP address."
+        }
         true => "Check the address, and start the node with its usual command.",
         false => {
             "The node may hang, or a firewall may drop the packets. Check its machine and log."
@@ -124,7 +170,10 @@ fn no_response(endpoint: &Endpoint, error: &Error) -> Finding {
     let mut finding = Finding::default();
     (finding.code, finding.check) = ("no_response".to_owned(), "connection".to_owned());
     "critical".clone_into(&mut finding.severity);
-    finding.title = format!("No node responds at {endpoint}");
+    finding.title = match error.is_unresolved() {
+        true => format!("The host name of {endpoint} cannot be resolved"),
+        false => format!("No node responds at {endpoint}"),
+    };
     finding.detail = format!(
         "The request has failed: {}. {step} Another member can also make the checks: add its URL \
          to -e. To wait until the node is ready:",

@@ -6,6 +6,7 @@ pub(super) mod doctor;
 pub(super) mod health;
 pub(super) mod import;
 pub(super) mod membership;
+mod mixed_clusters;
 pub(super) mod settings;
 pub(super) mod snapshot;
 pub(super) mod status;

@@ -1,6 +1,6 @@
 //! Functions that parse paths, addresses, names and lists of them. An error says why the text is invalid.
 
-use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use remex::Protection;
@@ -39,12 +39,12 @@ fn listen_address(text: &str, default_port: Option<u16>) -> Result<SocketAddr, I
     const WANT: &str = "an address has a host and a port, such as 127.0.0.1:7480";
     let address = without_tls(Address::parse_listen(text)?)?;
     let address = address.authority(address.port.or(default_port).ok_or(WANT.to_owned())?);
-    let mut found = address.to_socket_addrs().map_err(|error| {
+    let found = remex_tls::dns::resolve_blocking(&address).map_err(|error| {
         Invalid::Unresolved(format!(
-            "cannot resolve the host name: {error}; check the name, or use an IP address"
+            "{error}; check the name and the name servers, or use an IP address"
         ))
     })?;
-    found.next().ok_or_else(|| WANT.to_owned().into())
+    found.first().copied().ok_or_else(|| WANT.to_owned().into())
 }
 
 /// Refuses `https://`, which would suggest that the address turns on TLS.

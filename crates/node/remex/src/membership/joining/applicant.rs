@@ -5,6 +5,7 @@ use std::time::Instant;
 
 use remex_input::hint::Hint::{JoinList, ProvideCertificate};
 use remex_model::{ClusterId, ErrorCode, Member};
+use remex_tls::dns;
 
 use super::discovery::contact_listed_nodes;
 use super::problem::JoinProblem;
@@ -67,8 +68,10 @@ impl<'a> Applicant<'a> {
         only: Option<ClusterId>,
         phase: &Phase,
     ) -> Result<(), OpenError> {
+        let others: Vec<_> = addresses.filter(|it| **it != self.local.peer_address).collect();
+        dns::prefetch(others.iter().copied());
         let mut refusals = Vec::new();
-        for address in addresses.filter(|address| **address != self.local.peer_address) {
+        for address in others {
             match self.request_join_at(address, only).await {
                 Ok((cluster, leader)) => {
                     let mut identity = self.local.identity.lock();
@@ -137,6 +140,10 @@ impl<'a> Applicant<'a> {
             return reasons.to_owned();
         }
         if let Some(cluster) = only {
+            // The members probably have the same problem, and have lost no data.
+            if let Some(error) = self.listed.iter().find_map(|it| dns::find_problem(it)) {
+                return format!("{reasons}; {error}");
+            }
             return format!(
                 "this node has no data of cluster {cluster}, and can join it only while the \
                  cluster has a leader ({reasons}); start the members that have data, or if most \

@@ -53,12 +53,14 @@ impl Creator {
         Self { local, claims }
     }
 
-    pub(crate) fn create_single_node_cluster(&self) -> Result<JoinedCluster, OpenError> {
+    /// Does nothing if another node has brought this one into a cluster in the meantime.
+    pub(crate) fn create_single_node_cluster(&self) -> Result<(), OpenError> {
         let cluster = ClusterId::of_new_cluster(random::id()?);
-        let members = vec![self.local.member()];
-        let mut identity = self.local.identity.lock();
-        identity.set_phase(Phase::Member { cluster, initial_members: members.clone() })?;
-        Ok(JoinedCluster { cluster, members })
+        let phase = Phase::Member { cluster, initial_members: vec![self.local.member()] };
+        if self.local.identity.set_phase_if(&Phase::Fresh, phase)? {
+            tracing::info!(target: "remex::node", %cluster, "created a cluster of one node");
+        }
+        Ok(())
     }
 
     /// Carries out the next step to create a cluster from the nodes in the `--join` list.

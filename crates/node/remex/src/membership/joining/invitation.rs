@@ -14,7 +14,7 @@ use crate::membership::local::{LocalNode, NodeDescription, RunningReplica};
 use crate::membership::pristine::Pristine;
 use crate::peers::protocol::handshake::Handshake;
 use crate::peers::protocol::response::PeerResponse;
-use crate::shared::status::PublishedStatus;
+use crate::shared::status::{PublishedStatus, Stage};
 use crate::unpoisoned::lock;
 
 /// Log filters of users contain these names, so they do not follow the module.
@@ -24,18 +24,18 @@ const CONFLICT_LOG_TARGET: &str = "remex::membership_service::conflict";
 /// An invitation to another cluster. The node accepts it after its replica has stopped.
 #[derive(Debug)]
 struct Invitation {
-    /// The cluster to join. `None` means that the node joins the cluster of the nodes in its `--join` list.
-    cluster: Option<ClusterId>,
+    /// The next phase of this node. With [`Phase::Fresh`], it joins the cluster of the nodes in its `--join` list.
+    phase: Phase,
     /// The status of the stopped replica. It tells whether a client has written anything.
     status: Arc<PublishedStatus>,
-    /// Whether the node has accepted the invitation. `None` until the replica has stopped. Several members
+    /// Whether the replica has stopped, and the node has accepted or declined the invitation. Several members
     /// can send the same invitation and wait for this value.
-    is_accepted: watch::Sender<Option<bool>>,
+    is_decided: watch::Sender<bool>,
 }
 
 impl Invitation {
-    fn new(cluster: Option<ClusterId>, status: Arc<PublishedStatus>) -> Self {
-        Self { cluster, status, is_accepted: watch::Sender::new(None) }
+    fn new(phase: Phase, status: Arc<PublishedStatus>) -> Self {
+        Self { phase, status, is_decided: watch::Sender::new(false) }
     }
 }
 
@@ -67,7 +67,7 @@ impl Invitations {
         let Some(replica) = self.accept(cluster, &from.node)? else {
             return Ok(PeerResponse::Accepted);
         };
-        let mut is_accepted = {
+        let mut is_decided = {
             let mut invited = lock(&self.pending);
             if invited.is_none() {
                 first_peer::write(&self.local.directory, cluster, &from.node)
@@ -79,17 +79,17 @@ impl Invitations {
                     %cluster, by = %from.node.name, "this node is alone in its cluster; joining the cluster of another node"
                 );
                 replica.inbox.end(Step::Join);
-                Invitation::new(Some(cluster), Arc::clone(&replica.cluster.status))
+                let phase = Phase::Member { cluster, initial_members: Vec::new() };
+Invitation::new(phase, Arc::clone(&replica.cluster.status))
             });
-            if invited.cluster != Some(cluster) {
+            if invited.phase.any_cluster() != Some(cluster) {
                 let text = "the node is joining another cluster";
                 return Err(Error::new(ErrorCode::Conflict, text));
             }
-            invited.is_accepted.subscribe()
+            invited.is_decided.subscribe()
         };
-        let following = is_accepted.wait_for(Option::is_some);
+        let following = is_decided.wait_for(|is_decided| *is_decided);
         let text = match tokio::time::timeout(self.local.timeouts.invitation, following).await {
-            Ok(Ok(follows)) if *follows == Some(true) => return Ok(PeerResponse::Accepted),
             Ok(Ok(_)) => match self.accept(cluster, &from.node)? {
                 None => return Ok(PeerResponse::Accepted),
                 Some(_) => "the node has not left its own cluster yet",
@@ -149,10 +149,8 @@ impl Invitations {
         found: &NodeDescription,
         node_cluster: ClusterId,
     ) {
-        let mut invited = lock(&self.pending);
-        if invited.is_some()
-            || (found.pristine && found.member.id > replica.cluster.local_member.id)
-        {
+        let other_leaves = found.pristine && found.member.id > replica.cluster.local_member.id;
+        if other_leaves || !self.leave_cluster(replica, Phase::Fresh) {
             return;
         }
         tracing::info!(
@@ -161,15 +159,25 @@ impl Invitations {
             "this node is alone in its cluster and has no data; joining the cluster of another \
              node in its list"
         );
-        *invited = Some(Invitation::new(None, Arc::clone(&replica.cluster.status)));
+    }
+
+    /// Leaves the cluster of this node, to which nothing was ever written, and continues in this phase. Returns false if
+    /// the node is leaving already.
+    pub(crate) fn leave_cluster(&self, replica: &RunningReplica, phase: Phase) -> bool {
+        let mut invited = lock(&self.pending);
+        if invited.is_some() {
+            return false;
+        }
+        *invited = Some(Invitation::new(phase, Arc::clone(&replica.cluster.status)));
         replica.inbox.end(Step::Join);
+        true
     }
 
     /// A member has invited this node to another cluster, so the replica was stopped. Joins that cluster,
     /// unless a client has written to this node in the meantime. The existing log and engine are then
     /// obsolete.
     pub(super) fn accept_pending(&self) -> Result<(), OpenError> {
-        let Some(Invitation { cluster, status, is_accepted }) = lock(&self.pending).take() else {
+        let Some(Invitation { phase, status, is_decided }) = lock(&self.pending).take() else {
             return Ok(());
         };
         // A node accepts the invitation to another cluster only if its own cluster has no data. A client may
@@ -177,13 +185,12 @@ impl Invitations {
         let follows = Pristine::of(&status) != Pristine::No;
         if follows {
             let mut identity = self.local.identity.lock();
-            let member = |cluster| Phase::Member { cluster, initial_members: Vec::new() };
-            let phase = cluster.map_or(Phase::Fresh, member);
             let claims = Vec::new();
             let next = Identity { has_log: false, phase, claims, ..identity.clone() };
             identity.write(next)?;
+            status.set_stage(Stage::Waiting);
         }
-        is_accepted.send_replace(Some(follows));
+        is_decided.send_replace(true);
         Ok(())
     }
 }

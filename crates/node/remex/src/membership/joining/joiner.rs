@@ -15,11 +15,12 @@ use super::discovery::{DiscoveryRound, Nodes, contact_listed_nodes};
 use super::invitation::Invitations;
 use super::problem::JoinProblem;
 use super::promise;
-use crate::OpenError;
 use crate::disk::identity::Phase;
 use crate::membership::errors::removed_error;
+use crate::membership::former_cluster::wait_for_former_peers;
 use crate::membership::identity::JoinedCluster;
 use crate::membership::local::LocalNode;
+use crate::{Config, OpenError};
 
 /// Log filters of users contain this name, so it does not follow the module.
 const LOG_TARGET: &str = "remex::membership_service::create";
@@ -74,9 +75,11 @@ impl Joiner {
         local: Arc<LocalNode>,
         invitations: Arc<Invitations>,
         claims: Arc<Claims>,
+        config: &Config,
     ) -> Self {
         let creator = Creator::new(Arc::clone(&local), claims);
-        Self { local, invitations, creator, problem: JoinProblem::default() }
+        let problem = JoinProblem::new(config.join.clone());
+        Self { local, invitations, creator, problem }
     }
 
     /// Waits until this node belongs to a cluster. The caller has stopped the replica.
@@ -137,7 +140,11 @@ impl Joiner {
                         progress.applicant.request_join(addresses.iter(), None, &phase).await?;
                         PAUSE
                     }
-                    None if !wait => return self.creator.create_single_node_cluster(),
+                    None if !wait => {
+                        wait_for_former_peers(&self.local).await;
+                        self.creator.create_single_node_cluster()?;
+                        continue;
+                    }
                     None => FOREVER,
                 },
             };
@@ -281,6 +288,9 @@ fn describe_connected_nodes(round: &DiscoveryRound, expect: usize, others: &[Clu
         .filter(|(address, node)| node.is_none() && !is_mistaken(address))
         .map(|(address, _)| address.as_str())
         .collect();
+    for error in silent.iter().filter_map(|address| remex_tls::dns::find_problem(address)) {
+        text.push_str(&format!("; {error}"));
+    }
     if !silent.is_empty() {
         let silent = silent.join(", ");
         text.push_str(&format!("; start the nodes at {silent} with the same {JoinList}"));

@@ -4,14 +4,25 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct JoinProblem {
     text: ArcSwapOption<String>,
+    /// The `--join` list.
+    listed: Vec<String>,
 }
 
 impl JoinProblem {
+    pub(super) fn new(listed: Vec<String>) -> Self {
+        Self { text: ArcSwapOption::empty(), listed }
+    }
+
     pub(crate) fn get(&self) -> Option<Arc<String>> {
-        self.text.load_full()
+        if let Some(text) = self.text.load_full() {
+            return Some(text);
+        }
+        // The first attempt has no result while it waits for a name server.
+        let error = self.listed.iter().find_map(|address| remex_tls::dns::find_problem(address))?;
+        Some(Arc::new(error.to_string()))
     }
 
     pub(super) fn clear(&self) {

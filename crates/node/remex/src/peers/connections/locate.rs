@@ -30,7 +30,8 @@ pub(super) async fn find_new_address(
 ) -> Option<String> {
     match ask_members(cluster, peer, limit).await {
         Some(address) => Some(address),
-        None => search_list(cluster, peer, join, limit).await,
+        // A slow lookup must not delay the next attempt at the known address. It continues, and serves the next search.
+        None => tokio::time::timeout(limit, search_list(cluster, peer, join, limit)).await.ok()?,
     }
 }
 

@@ -1,6 +1,6 @@
 //! Sends requests to other nodes. Each request has its own connection, which ends with the response.
 //!
-//! Nodes use requests to create and join clusters, and to forward changes of the membership to the leader.
+//! Nodes use requests to create and join clusters, to forward changes of the membership to the leader, and to relay renewals.
 
 use std::io;
 use std::time::{Duration, Instant};
@@ -36,9 +36,11 @@ pub(crate) async fn send_request(
     request: &PeerRequest,
     limit: Duration,
 ) -> Result<(Handshake, PeerResponse), RequestError> {
-    let deadline = Instant::now() + limit;
     let handshake = Handshake { purpose: Purpose::Ask, ..handshake.clone() };
     let unasked = |source| RequestError { sent: false, source };
+    // A slow name server must not use up the time for the response.
+    remex_tls::dns::resolve(address).await.map_err(|error| unasked(error.into()))?;
+    let deadline = Instant::now() + limit;
     let name = expected.map(|member| member.name.as_str());
     let connection = connect(security, address, name, &handshake, limit)
         .await

@@ -1,11 +1,12 @@
 //! Connects to another node and exchanges handshakes.
 
 use std::io;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::BytesMut;
 use remex_input::older_servers;
-use remex_tls::{Stream, Verified};
+use remex_tls::{Stream, Verified, dns};
 use thiserror::Error;
 use tokio::net::TcpStream;
 
@@ -60,6 +61,8 @@ impl From<ConnectError> for io::Error {
 /// Connects to a node within `limit`. Later, the connection also breaks if sent bytes are not acknowledged
 /// within `limit`. With TLS, the certificate of the node must have the name `expected`.
 ///
+/// The lookup of a host name does not count for `limit`.
+///
 /// Old versions of Remex refuse the newer handshake format. Then a second attempt uses the old format.
 pub(crate) async fn connect(
     security: &Security,
@@ -68,10 +71,12 @@ pub(crate) async fn connect(
     handshake: &Handshake,
     limit: Duration,
 ) -> Result<Connection, ConnectError> {
+    let addresses = dns::resolve(address).await.map_err(io::Error::from)?;
+    let handshake = &Handshake { expected_name: expected.map(str::to_owned), ..handshake.clone() };
     let mut is_open = false;
     let connecting = async {
         for format in [Format::Extensible, Format::Fixed] {
-            let (stream, certificate) = open(security, address, limit, &mut is_open).await?;
+            let (stream, certificate) = open(security, &addresses, limit, &mut is_open).await?;
             // A refusal can stop this node, so the name is checked before the reply is read.
             if let Some(name) = expected {
                 check_name(certificate.as_ref(), name).map_err(ConnectError::Distrusted)?;
@@ -97,12 +102,12 @@ pub(crate) async fn connect(
 /// Opens a connection with the strongest method of authentication that both nodes use.
 async fn open(
     security: &Security,
-    address: &str,
+    addresses: &[SocketAddr],
     limit: Duration,
     is_open: &mut bool,
 ) -> Result<(Stream, Option<Verified>), ConnectError> {
     for method in security.methods() {
-        let socket = remex_tls::connect_tcp(address).await?;
+        let socket = remex_tls::connect_tcp(addresses).await?;
         *is_open = true;
         socket.set_nodelay(true)?;
         limit_unacknowledged(&socket, limit);

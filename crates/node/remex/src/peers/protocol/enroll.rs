@@ -33,8 +33,11 @@ pub async fn enroll(
     let Subject { name, hosts, .. } = node.clone();
     let request =
         CaRequest::Sign { token: token.clone(), name, hosts, public_key: key.public_key() };
+    let addresses = remex_tls::dns::resolve(address).await;
+    let addresses =
+        addresses.map_err(|error| Error::new(ErrorCode::NotReady, error.to_string()))?;
     let exchange = async {
-        let mut socket = remex_tls::connect_tcp(address).await?;
+        let mut socket = remex_tls::connect_tcp(&*addresses).await?;
         let accepted = authenticate::request(&mut socket, JOIN_TOKEN).await?;
         accepted.ok_or_else(|| io::Error::other("the node runs without TLS"))?;
         let mut stream = token.connect(socket).await?;

@@ -31,7 +31,9 @@ pub(super) async fn contact<'a>(
     member: &Member,
     requester: &Requester<'a>,
 ) -> Option<Requester<'a>> {
-    let node = requester.elsewhere(member.client_url.parse().ok()?).ok()?;
+    let endpoint = member.client_url.parse().ok()?;
+    requester.look_up(&endpoint).await;
+    let node = requester.elsewhere(endpoint).ok()?;
     let call = Call::read("/v1/node");
     tokio::time::timeout(CONTACT_TIMEOUT, node.client.once(&call)).await.ok()?.ok()?;
     Some(node)

@@ -49,6 +49,7 @@ impl Add {
         let requester = Requester::open(globals)?;
         let peer_address = match NodeAddress::parse(&self.peer_addr)? {
             NodeAddress::Client(node) => {
+                requester.look_up(&node).await;
                 requester::peer_address(
                     &requester.secured(node),
                     requester.time_left(request_timeout()),

@@ -8,11 +8,13 @@ use remex_client::{Call, Cluster, Finding, Member, Response};
 use serde::Deserialize;
 
 use super::{TEXT_MAX, expiry};
-use crate::requester::Requester;
+use crate::requester::{Requester, look_up};
 use crate::terminal::output;
 
 /// Time limit of the request to each member.
 const TIMEOUT: Duration = Duration::from_secs(1);
+/// Enough for one silent name server. The warnings are not worth a longer wait.
+const LOOKUP_MAX: Duration = Duration::from_secs(7);
 
 #[derive(Default, Deserialize)]
 struct Refusals {
@@ -33,7 +35,9 @@ pub(super) async fn collect(
         refusals.iter().map(|finding| line(&finding.title)).collect()
     };
     let ask = async |member: &Member| {
-        let node = requester.elsewhere(member.client_url.parse().ok()?).ok()?;
+        let endpoint = member.client_url.parse().ok()?;
+        look_up(&endpoint, requester.time_left(LOOKUP_MAX).min(LOOKUP_MAX)).await;
+        let node = requester.elsewhere(endpoint).ok()?;
         let call = Call::read("/v1/cluster");
         let response = tokio::time::timeout(TIMEOUT, node.client.once(&call)).await.ok()?.ok()?;
         let known = response.json::<Cluster>().ok().filter(|known| known.id == cluster.id)?;

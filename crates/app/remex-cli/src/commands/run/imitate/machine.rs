@@ -1,7 +1,7 @@
 //! Host name, addresses and environment variables of this machine. `remex-dialects` needs them to parse the command
 //! lines of other stores.
 
-use std::net::{IpAddr, ToSocketAddrs, UdpSocket};
+use std::net::{IpAddr, UdpSocket};
 
 use remex_dialects::Machine;
 
@@ -16,8 +16,8 @@ impl Machine for ThisMachine {
     fn owns_name(&self, name: &str) -> bool {
         // An address belongs to this machine if a socket can be bound to it.
         let is_local = |address: IpAddr| UdpSocket::bind((address, 0)).is_ok();
-        (name, 0).to_socket_addrs().is_ok_and(|mut addresses| {
-            addresses.any(|address| address.is_ipv4() && is_local(address.ip()))
+        remex_tls::dns::resolve_blocking(&format!("{name}:0")).is_ok_and(|addresses| {
+            addresses.iter().any(|address| address.is_ipv4() && is_local(address.ip()))
         })
     }
 

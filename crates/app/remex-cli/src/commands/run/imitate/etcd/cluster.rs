@@ -43,7 +43,7 @@ pub(super) fn plan(
         }
     };
     let is_own =
-        |url: &&Url| *url == own || url.resolve().is_some_and(|it| Some(it) == own.resolve());
+        |url: &&Url| *url == own || url.resolve().is_ok_and(|it| Some(it) == own.resolve().ok());
     if !is_member && !members.is_empty() && !listed.iter().any(is_own) {
         return Err(given.locate(
             &["initial-cluster"],

@@ -1,7 +1,7 @@
 //! The URLs in the options of etcd.
 
 use std::fmt;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use remex_input::address::{Address, Scheme};
 use rustix::net::sockopt;
@@ -63,8 +63,9 @@ impl Url {
     }
 
     /// Returns the address of the host. Like Go, prefers IPv4.
-    pub(super) fn resolve(&self) -> Option<SocketAddr> {
-        (self.bare_host(), self.port).to_socket_addrs().ok()?.min_by_key(SocketAddr::is_ipv6)
+    pub(super) fn resolve(&self) -> Result<SocketAddr, remex_tls::dns::LookupError> {
+        let addresses = remex_tls::dns::resolve_blocking(&self.authority())?.into_iter();
+        Ok(addresses.min_by_key(SocketAddr::is_ipv6).expect("a resolved host has an address"))
     }
 }
 
@@ -107,8 +108,8 @@ pub(super) fn resolve_clients<'a>(
 pub(super) fn resolve_all(urls: &[Url]) -> Result<Vec<ListenUrl>, String> {
     let mut resolved = Vec::new();
     for url in urls {
-        let mut address = url.resolve().ok_or_else(|| {
-            format!("cannot listen on {url}, because the host is unknown; use an IP address")
+        let mut address = url.resolve().map_err(|error| {
+            format!("cannot listen on {url}, because {error}; use an IP address")
         })?;
         let ips = if address.ip().is_unspecified() { wildcard_ips() } else { vec![address.ip()] };
         for ip in ips {

@@ -69,6 +69,7 @@ impl Port {
         };
         let mut config = crate::Config::new("unused");
         config.peer_timeout_ms = 600_000;
+        config.wait = true;
         let membership = new_parts(directory, identity, address, &config);
         let membership = Arc::new(membership);
         let mut tasks = JoinSet::new();

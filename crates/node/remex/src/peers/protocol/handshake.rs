@@ -499,7 +499,7 @@ mod tests {
         out.truncate(out.len() - 4);
         let mut encoder = Encoder::new(&mut out);
         encoder.count(2);
-        for kind in [7, 8] {
+        for kind in [1007, 1008] {
             encoder.u32(kind);
             encoder.bytes(b"a certificate");
         }

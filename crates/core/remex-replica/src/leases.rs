@@ -1,7 +1,7 @@
 //! Proposes empty writes, so that leases end in time.
 //!
 //! The state ends leases only while it applies a batch, by the clock of the leader in this batch. So the leader
-//! proposes an empty write when a lease ends, and every second while there are leases. Without a quorum,
+//! proposes an empty write when a lease ends, and at intervals while there are leases. Without a quorum,
 //! the write is not committed, and no lease ends. The same writes let the history and the audit log of an idle cluster expire.
 
 use std::sync::PoisonError;
@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use remex_command::{Op, Proposal};
 use remex_consensus::{Event, Role};
-use remex_model::{BatchTime, LogTime};
+use remex_model::{BatchTime, Index, LogTime};
 
 use crate::{Bug, Host, Replica, Storage};
 
@@ -22,6 +22,9 @@ const STALL: Duration = Duration::from_millis(250);
 /// Stalls with less time between them belong to a node that is permanently slow.
 const STALL_INTERVAL: Duration = Duration::from_secs(1);
 
+/// If entries wait longer than this and none is committed, the log stalls, although the replica still has turns.
+const COMMIT_STALL: Duration = Duration::from_secs(1);
+
 /// The monotonic clock without the stalls of the replica. Renewals wait during a stall, and the next batch ends leases
 /// before it applies them. So a stall must not count.
 #[derive(Debug)]
@@ -31,11 +34,24 @@ pub(crate) struct LeaseClock {
     last_turn: Duration,
     /// Until this value of `time`, a stall counts as [`STALL`]. Otherwise a slow leader would never end a lease.
     is_slow_until: Duration,
+    /// While entries wait for their commit: the commit index, and the time since which they have waited at this index.
+    waiting: Option<(Index, Duration)>,
 }
 
 impl LeaseClock {
     pub(crate) fn new(now: Duration) -> Self {
-        Self { time: now, last_turn: now, is_slow_until: Duration::ZERO }
+        Self { time: now, last_turn: now, is_slow_until: Duration::ZERO, waiting: None }
+    }
+
+    /// Notes the commit index and the last index, and returns whether the log stalls.
+    fn observe_log(&mut self, commit: Index, last: Index, now: Duration) -> bool {
+        if commit >= last {
+            self.waiting = None;
+            return false;
+        }
+        self.waiting.take_if(|(index, _)| *index != commit);
+        let (_, since) = *self.waiting.get_or_insert((commit, now));
+        now.saturating_sub(since) > COMMIT_STALL
     }
 
     fn skip_to(&mut self, now: Duration) {
@@ -54,9 +70,12 @@ impl LeaseClock {
 
 impl<S: Storage, R> Replica<S, R> {
     /// Lets the time of leases pass once an entry of the current term is applied. Until then, a new leader cannot commit a
-    /// renewal, for example because its followers must first install a snapshot.
+    /// renewal, for example because its followers must first install a snapshot. The same holds while the log stalls.
     pub(crate) fn advance_lease_clock(&mut self) {
-        match self.core.applied_mark().term < self.core.leadership().term {
+        let is_new_term = self.core.applied_mark().term < self.core.leadership().term;
+        let log_stalls =
+            self.lease_clock.observe_log(self.core.commit(), self.core.last_index(), self.now);
+        match is_new_term || log_stalls {
             true => self.lease_clock.skip_to(self.now),
             false => self.lease_clock.advance(self.now),
         }
@@ -120,6 +139,18 @@ mod tests {
             clock.advance(now);
         }
         clock.time.as_millis()
+    }
+
+    #[test]
+    fn log_stalls_only_while_entries_wait_without_progress() {
+        let mut clock = LeaseClock::new(Duration::ZERO);
+        let mut stalls = |commit, last, second| {
+            clock.observe_log(Index(commit), Index(last), Duration::from_secs(second))
+        };
+        assert!(!stalls(5, 5, 0) && !stalls(5, 5, 10), "the log is idle");
+        assert!(!stalls(5, 6, 20));
+        assert!(stalls(5, 8, 22));
+        assert!(!stalls(6, 8, 30));
     }
 
     #[test]

@@ -107,7 +107,7 @@ impl Protocol for Gateway {
                     async {
                         let stream = streaming::open(&context, rpc, needs_leader).await?;
                         let mut running =
-                            Running::new(context, function, body, needs_leader, last_line);
+                            Running::new(context, (rpc, function), body, needs_leader, last_line);
                         running.begin().await?;
                         Ok(running.into_body(stream))
                     }

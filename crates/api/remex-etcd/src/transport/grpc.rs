@@ -82,7 +82,8 @@ impl Protocol for Grpc {
                     Ok(stream) => {
                         let end =
                             |result: Result<(), Status>| Some(trailers(result.err().as_ref()));
-                        let running = Running::new(context, function, body, needs_leader, end);
+                        let running =
+                            Running::new(context, (rpc, function), body, needs_leader, end);
                         response(running.into_body(stream))
                     }
                     Err(status) => failure(&status),

@@ -62,7 +62,7 @@ async fn admit(context: &Context, rpc: &Rpc, needs_leader: bool) -> Result<(), S
     if !rpc.is_on_learner {
         context.check_voter()?;
     }
-    if needs_leader && context.admin().leader().is_none() {
+    if needs_leader && rpc.lacks_leader(context) {
         return Err(Status::NO_LEADER);
     }
     context.api.wait_for_state(&context.call).await?;

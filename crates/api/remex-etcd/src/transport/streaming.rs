@@ -63,7 +63,7 @@ pub(super) async fn open(
 impl Running {
     pub(super) fn new(
         context: Context,
-        function: Streaming,
+        (rpc, function): (&'static Rpc, Streaming),
         body: RequestBody,
         needs_leader: bool,
         end: End,
@@ -81,7 +81,7 @@ impl Running {
                 result = function(&context, requests, &shared) => result,
                 status = context.client_timed_out() => Err(status),
                 () = context.api.server.drained() => Err(Status::STOPPED),
-                () = leader_lost(&context, needs_leader) => Err(Status::NO_LEADER),
+                () = leader_lost(&context, rpc, needs_leader) => Err(Status::NO_LEADER),
             };
             context.conclude(result)
         };
@@ -138,13 +138,13 @@ impl http_body::Body for Running {
     }
 }
 
-async fn leader_lost(context: &Context, needs_leader: bool) {
+async fn leader_lost(context: &Context, rpc: &Rpc, needs_leader: bool) {
     if !needs_leader {
         return pending().await;
     }
     let mut timeouts = 0;
     while timeouts < LEADERLESS_TIMEOUTS_MAX {
         tokio::time::sleep(context.api.options.election_timeout).await;
-        timeouts = if context.admin().leader().is_some() { 0 } else { timeouts + 1 };
+        timeouts = if rpc.lacks_leader(context) { timeouts + 1 } else { 0 };
     }
 }

@@ -59,6 +59,8 @@ pub(super) struct Rpc {
     /// Whether other clients decide how long the call takes, as for a lock. The metrics omit its duration, which would raise the
     /// alert for slow requests.
     pub(super) waits_for_clients: bool,
+    /// Whether other members carry out the call while the disk of this node hangs.
+    is_relayed: bool,
 }
 
 impl Rpc {
@@ -80,6 +82,7 @@ impl Rpc {
             changes_data: false,
             streams_requests: false,
             waits_for_clients: false,
+            is_relayed: false,
         }
     }
 
@@ -91,6 +94,20 @@ impl Rpc {
     /// Returns whether the function runs for a caller without valid credentials while users are enabled.
     pub(super) fn is_public(&self) -> bool {
         self.access == Access::Anyone
+    }
+
+    /// Returns whether a client that requires a leader must use another member for this call.
+    pub(super) fn lacks_leader(&self, context: &Context) -> bool {
+        let admin = context.admin();
+        if admin.leader().is_some() {
+            return false;
+        }
+        if !self.is_relayed {
+            return true;
+        }
+        // A leader whose disk hangs does not learn of its successor. If there is none, the call fails at its deadline.
+        let own = Some(admin.id());
+        !admin.problems().iter().any(|it| it.member == own && it.code == "disk_hangs")
     }
 
     /// Checks the caller before a long message or a stream takes memory or a place in the limit for streams, which all
@@ -130,6 +147,10 @@ impl Rpc {
 
     const fn waiting(self) -> Self {
         Self { waits_for_clients: true, ..self }
+    }
+
+    const fn relayed(self) -> Self {
+        Self { is_relayed: true, ..self }
     }
 
     const fn health_check(self) -> Self {
@@ -194,7 +215,7 @@ pub(super) static RPCS: &[Rpc] = &[
     // Leases.
     unary!(LEASE_GRANT, lease::grant, Write).changing_data(),
     unary!(LEASE_REVOKE, lease::revoke, Write).changing_data(),
-    stream!(LEASE_KEEP_ALIVE, lease::keep_alive, Write).bidirectional(),
+    stream!(LEASE_KEEP_ALIVE, lease::keep_alive, Write).bidirectional().relayed(),
     unary!(LEASE_TIME_TO_LIVE, lease::time_to_live, User),
     unary!(LEASE_LEASES, lease::leases, User),
     // Members.

@@ -10,7 +10,7 @@ use remex_testkit::wait;
 use crate::cluster::{expect_success, prepare, put, run_on};
 
 /// Starts three nodes, and returns their disks.
-fn start(shim: &Shim) -> (Cluster, Vec<SlowDisk>) {
+pub(super) fn start(shim: &Shim) -> (Cluster, Vec<SlowDisk>) {
     let mut cluster = prepare(3);
     let nodes = cluster.nodes_mut().iter_mut();
     let disks = nodes.map(|node| SlowDisk::attach(shim, node, Duration::ZERO)).collect();

@@ -23,7 +23,7 @@ use remex_engine::Engine;
 use remex_model::audit::AuditPage;
 use remex_model::auth::{Identity, Verb};
 use remex_model::{
-    GetResponse, Item, Key, KeyRange, LeasePage, List, ListResponse, ReadLeases, Revision,
+    GetResponse, Item, Key, KeyRange, LeasePage, List, ListResponse, LogTime, ReadLeases, Revision,
 };
 
 use crate::error::{Fatal, ReadError};
@@ -155,8 +155,11 @@ impl<E: Engine> State<E> {
         read: &ReadLeases,
         owner: Option<u64>,
         now: Duration,
+        log_time: LogTime,
     ) -> Result<LeasePage, Fatal> {
-        let (leases, more) = self.tables.leases.page(&self.layers, read, owner, now)?;
+        let batch_age = log_time.since(LogTime::from_stored_ms(self.time_ms()));
+        let passed_ms = self.tables.leases.passed_ms(self.applied_term(), now, batch_age);
+        let (leases, more) = self.tables.leases.page(&self.layers, read, owner, passed_ms)?;
         Ok(LeasePage { revision: self.tables.timeline().written_revision(), leases, more })
     }
 

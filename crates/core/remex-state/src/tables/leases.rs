@@ -21,17 +21,20 @@ use remex_model::{
 use super::digest::Digest;
 use super::lease::{Clock, Lease, LeaseRows, Stage};
 use super::lease_keys;
+use super::lease_pace::{INTERVAL_MS_MIN, LeasePace};
 use crate::error::Fatal;
 use crate::layers::{Layers, rows};
 
-/// While there are leases, the leader makes a batch at least once in this time. A change of the leader loses
-/// only the time since the last batch.
-const BATCH_INTERVAL_MS: u64 = 1_000;
+/// A follower knows the clock of the log with this accuracy.
+const LOG_CLOCK_ERROR: Duration = Duration::from_millis(500);
 
 /// All leases of the store.
 #[derive(Debug, Default)]
 pub(crate) struct Leases {
     clock: Clock,
+    /// The lease clock at the first batch of the last term. It is not stored, because only the leader of that term needs it.
+    term_began_ms: u64,
+    pace: LeasePace,
     by_id: BTreeMap<u64, Lease>,
     /// Number of client sessions in `by_id`.
     pub(crate) sessions: usize,
@@ -93,6 +96,9 @@ impl Leases {
     pub(crate) fn advance(&mut self, term: Term, steady_ms: u64) {
         if steady_ms > 0 {
             let now_ms = self.clock.at(term, steady_ms);
+            if term != self.clock.last.0 {
+                self.term_began_ms = now_ms;
+            }
             self.clock = Clock { now_ms, last: (term, steady_ms) };
         }
     }
@@ -179,6 +185,7 @@ impl Leases {
         assert!(replaced.is_none(), "a lease is removed before its id is used again");
         let is_session = id >= SESSION_ID_MIN;
         self.sessions += usize::from(is_session);
+        self.pace.add(&lease);
         self.by_time(lease.stage).insert((lease.end_ms, id));
         if lease.owner != 0 {
             self.by_owner.insert((lease.owner, id));
@@ -191,6 +198,7 @@ impl Leases {
         let lease = self.by_id.remove(&id)?;
         let is_session = id >= SESSION_ID_MIN;
         self.sessions -= usize::from(is_session);
+        self.pace.remove(&lease);
         let had_end = self.by_time(lease.stage).remove(&(lease.end_ms, id));
         let had_owner = self.by_owner.remove(&(lease.owner, id));
         assert!(had_end, "every lease is listed by its end");
@@ -205,9 +213,17 @@ impl Leases {
 
     /// Returns the time since the last batch. If the next batch is late, the cluster may have no leader, so the
     /// time stops.
-    fn passed_ms(&self, now: Duration) -> u64 {
-        let passed = now.saturating_sub(self.applied_at).as_millis();
-        u64::try_from(passed).map_or(BATCH_INTERVAL_MS, |ms| ms.min(BATCH_INTERVAL_MS))
+    /// `term` is that of the last entry, and `batch_age` the age of the last batch on the clock of the log.
+    pub(crate) fn passed_ms(&self, term: Term, now: Duration, batch_age: Duration) -> u64 {
+        // The time between two leaders does not count.
+        if term != self.clock.last.0 {
+            return 0;
+        }
+        // The monotonic clock is more exact, but a node that restarts or catches up applies a batch long after it was made.
+        let certain_age = batch_age.saturating_sub(LOG_CLOCK_ERROR);
+        let passed = now.saturating_sub(self.applied_at).max(certain_age);
+        let passed_ms = u64::try_from(passed.as_millis()).unwrap_or(u64::MAX);
+        passed_ms.min(self.pace.interval_ms_max())
     }
 
     /// Returns the lease with the earliest end. `None` if the time of no lease has passed.
@@ -256,9 +272,8 @@ impl Leases {
         layers: &Layers<impl Engine>,
         read: &ReadLeases,
         owner: Option<u64>,
-        now: Duration,
+        passed_ms: u64,
     ) -> Result<(Vec<remex_model::Lease>, bool), Fatal> {
-        let passed_ms = self.passed_ms(now);
         let lease = |LeaseTime { lease, ttl_ms, remaining_ms }, keys| remex_model::Lease {
             id: lease,
             ttl_ms,
@@ -301,13 +316,17 @@ impl Leases {
         let end_ms = self.by_end.first().map_or(u64::MAX, |(end_ms, _)| *end_ms);
         let clock = &self.clock;
         let (last_term, last_ms) = clock.last;
+        let interval_ms = self.pace.next_interval_ms(clock.now_ms - self.term_began_ms);
         term != last_term
-            || steady_ms >= last_ms.saturating_add(BATCH_INTERVAL_MS)
+            || steady_ms >= last_ms.saturating_add(interval_ms)
             || end_ms <= clock.at(term, steady_ms)
     }
 
-    pub(crate) fn expiring(&self, after_ms: u64, ahead_ms: u64, now: Duration) -> (u64, Vec<u64>) {
-        let through_ms = self.clock.now_ms + self.passed_ms(now) + ahead_ms;
+    pub(crate) fn expiring(&self, after_ms: u64, ahead_ms: u64) -> (u64, Vec<u64>) {
+        let through_ms = self.clock.now_ms + ahead_ms;
+        // An earlier call has counted time that an election has lost, so newer leases can end before `after_ms`.
+        let after_ms =
+            if after_ms > through_ms + INTERVAL_MS_MIN { self.clock.now_ms } else { after_ms };
         let later = self.by_end.range((after_ms, u64::MAX)..);
         let ids = later.take_while(|(end_ms, _)| *end_ms <= through_ms).map(|(_, id)| *id);
         (through_ms.max(after_ms), ids.filter(|id| *id < SESSION_ID_MIN).collect())
@@ -371,6 +390,68 @@ pub struct LeaseTime {
 mod tests {
     use super::*;
     use crate::tables::lease::STEP_MS_MAX;
+
+    const HOUR_MS: u64 = 3_600_000;
+
+    /// Lets idle leaders follow each other until a lease ends. Returns the real time of its end and the number of batches.
+    fn run_until_end(ttl_ms: u64, term_ms: u64) -> (u64, u64) {
+        let mut leases = Leases::default();
+        leases.advance(Term(1), 1);
+        leases.grant(1, ttl_ms, false, 0);
+        let (mut now_ms, mut batches) = (0, 0);
+        while leases.ended().is_none() {
+            now_ms += 100;
+            assert!(now_ms <= 2 * ttl_ms, "at least half of each term counts");
+            let term = Term(1 + now_ms / term_ms);
+            if leases.needs_batch(term, 1 + now_ms) {
+                leases.advance(term, 1 + now_ms);
+                batches += 1;
+            }
+        }
+        (now_ms, batches)
+    }
+
+    #[test]
+    fn long_lease_needs_few_batches_and_ends_in_time() {
+        for (ttl_ms, batches) in [(60_000, 60), (600_000, 17), (HOUR_MS, 72)] {
+            assert_eq!(run_until_end(ttl_ms, u64::MAX), (ttl_ms, batches));
+        }
+    }
+
+    #[test]
+    fn long_lease_ends_under_repeated_elections_but_never_early() {
+        for term_ms in [1_500, 3_900, 10_000, 50_000, 200_000] {
+            assert!(run_until_end(HOUR_MS, term_ms).0 >= HOUR_MS);
+        }
+    }
+
+    #[test]
+    fn short_lease_sets_the_pace_while_it_exists() {
+        let mut leases = Leases::default();
+        leases.advance(Term(1), 1);
+        leases.advance(Term(1), 60_000);
+        leases.grant(1, HOUR_MS, false, 0);
+        leases.grant(2, 10_000, false, 0);
+        leases.grant(3, 20_000, false, 0);
+        leases.remove(2);
+        assert!(leases.needs_batch(Term(1), 61_000));
+        leases.remove(3);
+        assert!(!leases.needs_batch(Term(1), 100_000));
+    }
+
+    #[test]
+    fn remaining_time_falls_between_rare_batches() {
+        let mut leases = Leases::default();
+        leases.advance(Term(1), 1);
+        leases.grant(1, HOUR_MS, false, 0);
+        let passed_ms = |term, now, age| {
+            leases.passed_ms(Term(term), Duration::from_secs(now), Duration::from_secs(age))
+        };
+        assert_eq!(passed_ms(1, 40, 40), 40_000);
+        assert_eq!(passed_ms(1, 2, 40), 39_500, "the node has restarted");
+        assert_eq!(passed_ms(1, 900, 900), 55_000, "the cluster has no leader");
+        assert_eq!(passed_ms(2, 0, 40), 0, "a new leader has made no batch yet");
+    }
 
     #[test]
     fn lease_clock_counts_only_time_of_one_leader() {

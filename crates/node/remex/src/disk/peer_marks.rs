@@ -13,8 +13,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use remex_consensus::Marks;
-use remex_model::{Decoder, Encoder, Membership, NodeId};
+use remex_consensus::{Mark, Marks};
+use remex_model::{Decoder, Encoder, Index, Membership, NodeId, Revision};
 
 use crate::disk::data_directory::Directory;
 use crate::disk::file_ops::{add_checksum, read_file, remove_file, verify_checksum};
@@ -27,6 +27,10 @@ const MAGIC: &[u8; 8] = b"RMXMEMB1";
 
 /// Minimum interval between two writes of the file `members` if only log positions have changed.
 const MARKS_PAUSE: Duration = Duration::from_secs(10);
+
+/// Replaces [`MARKS_PAUSE`] if the new entries have changed no key and no user. An idle cluster with leases has such entries, and
+/// replacing the file would wear out its flash memory more than the log does.
+const IDLE_MARKS_PAUSE: Duration = Duration::from_secs(3600);
 
 /// Content of the file `members`.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -89,17 +93,45 @@ pub(crate) struct PeerMarksFile {
     known: PeerMarks,
     at: Instant,
     has_failed: bool,
+    /// The revisions of the keys and of the rules.
+    revisions: (Revision, u64),
+    /// No entry after this one has changed `revisions`.
+    changed_through: Index,
 }
 
 impl PeerMarksFile {
     pub(crate) fn read(directory: &Directory) -> Self {
-        Self { known: PeerMarks::read(directory), at: Instant::now(), has_failed: false }
+        Self {
+            known: PeerMarks::read(directory),
+            at: Instant::now(),
+            has_failed: false,
+            revisions: (Revision(0), 0),
+            changed_through: Index(0),
+        }
+    }
+
+    /// Notes the revisions of the keys and of the rules, which include no entry after `applied`.
+    pub(crate) fn note_revisions(&mut self, revisions: (Revision, u64), applied: Index) {
+        if self.revisions != revisions {
+            self.revisions = revisions;
+            self.changed_through = applied;
+        }
+    }
+
+    /// Returns whether the file would not show that a member has lost its term or a change of the data.
+    fn is_outdated(&self, saved: Option<Mark>, known: Option<Mark>) -> bool {
+        let (saved, known) = (saved.unwrap_or_default(), known.unwrap_or_default());
+        saved.term != known.term || saved.index < known.index.min(self.changed_through)
     }
 
     /// Returns whether the file `members` must be written again. Log positions change with every write, so
     /// they are saved less often.
     pub(crate) fn is_due(&self, known: &PeerMarks) -> bool {
-        let is_time = known.membership != self.known.membership || self.at.elapsed() >= MARKS_PAUSE;
+        let mut ids = known.membership.members().map(|(member, _)| member.id);
+        let is_outdated =
+            ids.any(|id| self.is_outdated(self.known.marks.get(id), known.marks.get(id)));
+        let pause = if is_outdated { MARKS_PAUSE } else { IDLE_MARKS_PAUSE };
+        let is_time = known.membership != self.known.membership || self.at.elapsed() >= pause;
         is_time && *known != self.known && !known.membership.is_empty()
     }
 
@@ -107,7 +139,7 @@ impl PeerMarksFile {
     /// again.
     pub(crate) fn save(&mut self, known: PeerMarks, directory: &Directory) {
         match known.write(directory) {
-            Ok(()) => *self = Self { known, at: Instant::now(), has_failed: false },
+            Ok(()) => *self = Self { known, at: Instant::now(), has_failed: false, ..*self },
             Err(error) => {
                 if !std::mem::replace(&mut self.has_failed, true) {
                     tracing::warn!(
@@ -122,10 +154,23 @@ impl PeerMarksFile {
 
 #[cfg(test)]
 mod tests {
-    use remex_model::Incarnation;
+    use remex_model::{Incarnation, Term};
 
     use super::*;
     use crate::shared::samples::member;
+
+    #[test]
+    fn entries_without_changes_do_not_outdate_the_file() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut saved = PeerMarksFile::read(&Directory::open(folder.path()).unwrap());
+        let mark = |term, index| Some(Mark { term: Term(term), index: Index(index) });
+        saved.note_revisions((Revision(5), 0), Index(10));
+        saved.note_revisions((Revision(5), 0), Index(12));
+        assert!(!saved.is_outdated(mark(1, 10), mark(1, 12)));
+        assert!(!saved.is_outdated(mark(1, 3), mark(1, 3)), "the member is down");
+        assert!(saved.is_outdated(mark(1, 9), mark(1, 12)));
+        assert!(saved.is_outdated(mark(1, 10), mark(2, 12)));
+    }
 
     #[test]
     fn failed_save_of_members_file_is_retried() {

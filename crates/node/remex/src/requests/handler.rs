@@ -24,6 +24,7 @@ use crate::replica::handle::{ReplicaHandle, RequestFailure, remaining_time, stop
 use crate::requests::pacer::Pacer;
 use crate::requests::passwords::Passwords;
 use crate::requests::queue::{ActiveRequest, RequestQueue};
+use crate::requests::relay::Relay;
 use crate::requests::scanner::SCANS_MAX;
 use crate::shared::clock::LogClock;
 use crate::shared::driver_inbox::{Input, ResponseSender};
@@ -74,6 +75,7 @@ pub(crate) struct RequestHandler {
     pub(super) catch_ups: Semaphore,
     /// Commands with audit records that are not stored yet.
     pub(crate) audit_queue: Mutex<Vec<Proposal>>,
+    pub(super) relay: Relay,
 }
 
 impl RequestHandler {
@@ -104,6 +106,7 @@ impl RequestHandler {
             recovery_thread: Arc::new(Semaphore::new(1)),
             catch_ups: Semaphore::new(CATCH_UPS_MAX),
             audit_queue: Mutex::default(),
+            relay: Relay::default(),
         }
     }
 

@@ -96,7 +96,8 @@ impl Forecast {
         let now = replica.started.elapsed();
         let (through_ms, leases) =
             read(&replica.state).leases_expiring(self.through_ms, LOOK_AHEAD_MS, now);
-        let passed_ms = through_ms - std::mem::replace(&mut self.through_ms, through_ms);
+        let passed_ms = through_ms.saturating_sub(self.through_ms);
+        self.through_ms = through_ms;
         let passed_ms = usize::try_from(passed_ms).unwrap_or(usize::MAX);
         self.excess_bytes =
             self.excess_bytes.saturating_sub(passed_ms.saturating_mul(EXPIRY_BYTES_PER_MS));

@@ -3,7 +3,7 @@
 //! The [`context`] of a node implements these traits in [`service`] and [`users`]. Reads and writes
 //! go through the [`handler`], which waits in the [`queue`] while the replica is busy, and [`authorize`] checks their
 //! permissions. The module `write` checks the limits of a write and chooses its path, [`bulk`] limits those that replace much
-//! data, and [`commit`] proposes it. Each open watch is a [`watcher`].
+//! data, and [`commit`] proposes it. Each open watch is a [`watcher`]. A [`renewal`] can also take the [`relay`] to another member.
 
 mod accounts;
 pub(crate) mod audit;
@@ -25,6 +25,8 @@ mod queue;
 mod queued_delete;
 mod range_delete;
 mod refused;
+mod relay;
+mod renewal;
 mod scanner;
 mod service;
 pub(crate) mod snapshot;

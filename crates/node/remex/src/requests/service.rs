@@ -27,6 +27,7 @@ use remex_model::{
 
 use crate::replica::handle::stopped;
 use crate::requests::context::NodeContext;
+use crate::requests::renewal::Subject;
 use crate::requests::watcher::compacted;
 use crate::requests::write::DryRun;
 use crate::unpoisoned::read;
@@ -39,6 +40,10 @@ impl NodeContext {
         proposal: Proposal,
     ) -> ResultFuture<'a, Outcome> {
         let request = self.count_op(context, &proposal.op);
+        if let Some(subject) = Subject::of(&proposal, &context.caller) {
+            let renewing = self.requests.renew(context, subject, proposal);
+            return request.run(renewing.map_ok(Receipt::into_outcome));
+        }
         request.run(self.requests.write(context, proposal).map_ok(Receipt::into_outcome))
     }
 

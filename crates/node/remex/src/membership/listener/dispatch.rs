@@ -3,6 +3,7 @@
 use std::pin::pin;
 use std::sync::Weak;
 
+use bytes::Bytes;
 use remex_input::hint::Reader;
 use remex_model::{ClusterId, Error, ErrorCode, NodeId};
 
@@ -67,6 +68,7 @@ async fn dispatch(
         }
         PeerRequest::Ca(request) => parts.certificates.handle_forwarded(from, request)?,
         PeerRequest::Report { since } => report(parts, from, since)?,
+        PeerRequest::Renew(proposals) => renew(parts, from, proposals).await?,
         PeerRequest::LeaveForRepair => handle_leave_for_repair(local, from)?,
         PeerRequest::Claim { cluster, id } => claims.handle(from, cluster, id).await?,
         PeerRequest::CompareJoinLists { cluster } => {
@@ -77,6 +79,17 @@ async fn dispatch(
         PeerRequest::TakeName { name } => handle_offered_name(local, from, name)?,
         PeerRequest::Replaces { cluster, old } => parts.replacement.report(from, cluster, old),
     })
+}
+
+async fn renew(
+    parts: &MembershipParts,
+    from: &Handshake,
+    proposals: Vec<Bytes>,
+) -> Result<PeerResponse, Error> {
+    let Some(renewer) = parts.renewer.get().and_then(Weak::upgrade) else {
+        return Err(Error::new(ErrorCode::NotReady, "this node is starting or stopping"));
+    };
+    renewer.renew_for(from, proposals).await.map(PeerResponse::Renewed)
 }
 
 fn report(parts: &MembershipParts, from: &Handshake, since: u64) -> Result<PeerResponse, Error> {

@@ -14,7 +14,7 @@
 //!           | 18 adopt | 23 first state | 24 adopted changes, u64 after, u64 through
 //!           | 20 CA, u8 0 create token, u32 seconds
 //!           | 20 CA, u8 1 sign, bytes token, bytes name, hosts, bytes public key
-//!           | 22 take name, bytes name
+//!           | 22 take name, bytes name | 25 renew, renewals
 //! action    u8 0 add, bytes address, u8 has a name, bytes name, u8 learner, u8 allow pending
 //!           | 1 remove | 2 promote | 3 demote, each: bytes member
 //! ```
@@ -28,6 +28,7 @@ use remex_model::{
 use super::ca_request::CaRequest;
 use super::error::{decode_optional, encode_optional};
 use super::frame::{HANDSHAKE_BYTES_MAX, PAYLOAD_BYTES_MAX};
+use super::renewals;
 use crate::disk::identity::{decode_all, encode_all};
 
 /// A request of one node to another.
@@ -75,6 +76,8 @@ pub(crate) enum PeerRequest {
     AdoptedChanges { after: Revision, through: Revision },
     /// Asks a member that has the key of the CA for a join token or a certificate.
     Ca(CaRequest),
+    /// Asks a member to carry out these encoded renewals, because the replica of the sender is late.
+    Renew(Vec<Bytes>),
 }
 
 /// A request that only the leader can carry out.
@@ -209,6 +212,10 @@ impl PeerRequest {
                 encoder.u8(22);
                 encoder.bytes(name.as_bytes());
             }
+            Self::Renew(proposals) => {
+                encoder.u8(25);
+                renewals::encode_proposals(proposals, &mut encoder);
+            }
             Self::Adopt => encoder.u8(18),
             Self::FirstState => encoder.u8(23),
             Self::AdoptedChanges { after, through } => {
@@ -304,6 +311,7 @@ impl PeerRequest {
             16 => Self::Report { since: decoder.u64("first second")? },
             20 => Self::Ca(CaRequest::decode(&mut decoder)?),
             22 => Self::TakeName { name: decoder.text("name")? },
+            25 => Self::Renew(renewals::decode_proposals(&mut decoder)?),
             other => return Err(DecodeError::unknown("question", other)),
         };
         decoder.finish()?;
@@ -338,6 +346,7 @@ mod tests {
         let mut requests = vec![
             PeerRequest::Describe,
             PeerRequest::Adopt,
+            PeerRequest::Renew(vec!["a".into(), "bc".into()]),
             PeerRequest::FirstState,
             PeerRequest::AdoptedChanges { after: Revision(3), through: Revision(8) },
             PeerRequest::TakeName { name: "n4".to_owned() },

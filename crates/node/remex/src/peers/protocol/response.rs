@@ -9,7 +9,7 @@
 //!             u8 retry, u64 pause ms
 //!           | 7 report, bytes
 //!           | 8 offer, u64 last term, u64 last index, u64 applied, u64 term | 9 adopted, u64 incarnation
-//!           | 10 adopted data, bytes
+//!           | 10 adopted data, bytes | 11 renewed, results
 //!           | 20 join token, bytes | 21 certificate, bytes
 //! ```
 
@@ -22,6 +22,7 @@ use remex_tls::JoinToken;
 
 use super::ca_request::decode_token;
 use super::error::{decode_error, encode_error};
+use super::renewals::{self, Renewed};
 use super::request::{decode_role, encode_role};
 use crate::disk::identity::Phase;
 
@@ -61,6 +62,8 @@ pub(crate) enum PeerResponse {
     Adopted(Incarnation),
     /// The encoded first state of an adopted cluster, or some of its changes.
     AdoptedData(Bytes),
+    /// One result for each requested renewal.
+    Renewed(Vec<Renewed>),
     /// A new join token.
     JoinToken(JoinToken),
     /// The certificate of a new node, in the format DER.
@@ -116,6 +119,10 @@ impl PeerResponse {
                 encoder.u8(10);
                 encoder.bytes(data);
             }
+            Self::Renewed(results) => {
+                encoder.u8(11);
+                renewals::encode_results(results, &mut encoder);
+            }
             Self::JoinToken(token) => {
                 encoder.u8(20);
                 encoder.bytes(token.reveal().as_bytes());
@@ -159,6 +166,7 @@ impl PeerResponse {
             }),
             9 => Self::Adopted(Incarnation(decoder.u64("incarnation")?)),
             10 => Self::AdoptedData(decoder.bytes("adopted data")?),
+            11 => Self::Renewed(renewals::decode_results(&mut decoder)?),
             20 => Self::JoinToken(decode_token(&mut decoder)?),
             21 => Self::Certificate(decoder.bytes("certificate")?.to_vec()),
             other => return Err(DecodeError::unknown("reply", other)),
@@ -170,7 +178,7 @@ impl PeerResponse {
 
 #[cfg(test)]
 mod tests {
-    use remex_model::ErrorCode;
+    use remex_model::{ErrorCode, Revision};
 
     use super::super::error::CODES;
     use super::*;
@@ -181,6 +189,13 @@ mod tests {
         let mut replies = vec![
             PeerResponse::Description { member: member(1), phase: Phase::Fresh, pristine: true },
             PeerResponse::Accepted,
+            PeerResponse::Renewed(vec![
+                Renewed::Unknown,
+                Renewed::Refused,
+                Renewed::Lease { revision: Revision(3), ttl_ms: 4 },
+                Renewed::LeaseEnded { revision: Revision(5) },
+                Renewed::Token { revision: Revision(6), expires_ms: 7 },
+            ]),
             PeerResponse::Offer(Offer {
                 last: (Term(1), Index(4)),
                 applied: Index(3),

@@ -43,10 +43,12 @@ pub(crate) enum Rebuild {
 /// The entry of the state with which a cluster is created.
 const FOUNDATION: Position = Position { index: 1, term: 1 };
 
+type OpenState = (Arc<LsmEngine>, State<LsmEngine>);
+
 /// Reads all files of an engine, and opens its state. The inner error is damage.
 pub(crate) fn examine_engine(
     opened: Result<Arc<LsmEngine>, EngineError>,
-) -> Result<Result<(Arc<LsmEngine>, State<LsmEngine>), Fatal>, Fatal> {
+) -> Result<Result<OpenState, Fatal>, Fatal> {
     let examined = opened.map_err(Fatal::from).and_then(|engine| {
         engine.scrub().try_for_each(|part| part.map(drop))?;
         Ok((Arc::clone(&engine), State::open(engine, Options::default(), None)?))

@@ -13,16 +13,23 @@ pub(crate) struct FollowerState {
     pub(crate) has_synced_all: bool,
     /// The number of a forwarded message that should have arrived by now, or 0.
     pub(crate) forwarded_batch: u64,
+    /// The numbers begin again in each run.
+    pub(crate) run_id: u64,
 }
 
 impl FollowerState {
     pub(crate) fn read_from(response: &eraftpb::Message) -> Self {
-        Self { has_synced_all: response.index != 0, forwarded_batch: response.reject_hint }
+        Self {
+            has_synced_all: response.index != 0,
+            forwarded_batch: response.reject_hint,
+            run_id: response.log_term,
+        }
     }
 
     pub(crate) fn write_to(self, response: &mut eraftpb::Message) {
         response.index = self.has_synced_all.into();
         response.reject_hint = self.forwarded_batch;
+        response.log_term = self.run_id;
     }
 }
 
@@ -79,7 +86,8 @@ impl Link {
     }
 
     fn awaits_forward(&self) -> bool {
-        self.follower.forwarded_batch > self.batch
+        let arrived_batch = if self.follower.run_id == self.run_id { self.batch } else { 0 };
+        self.follower.forwarded_batch > arrived_batch
     }
 
     pub(crate) fn stalled_ticks(&self) -> u64 {

@@ -18,7 +18,7 @@
 //! 8 resigned        u64 term
 //! ```
 //!
-//! The Raft library leaves `index` and `reject_hint` of a heartbeat response unused. They carry a
+//! The Raft library leaves `index`, `log_term` and `reject_hint` of a heartbeat response unused. They carry a
 //! [`FollowerState`](crate::links::FollowerState).
 //!
 //! The transport adds frames and checksums. Its handshake selects the version.

@@ -90,7 +90,11 @@ impl Core {
             true => 0,
             false => self.proposals.last_forward(Term(self.raft.raft.term)),
         };
-        FollowerState { has_synced_all: self.held.is_empty(), forwarded_batch }
+        FollowerState {
+            has_synced_all: self.held.is_empty(),
+            forwarded_batch,
+            run_id: self.config.run_id,
+        }
     }
 
     /// Returns the link to a member, if this node is the leader.

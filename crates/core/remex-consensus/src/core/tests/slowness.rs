@@ -115,13 +115,19 @@ fn leader_stays_only_while_a_long_entry_makes_progress() {
 #[test]
 fn leader_resigns_if_the_writes_of_a_majority_do_not_reach_it() {
     let (mut cluster, leader, [first, second]) = start();
+    // After the restart, the member uses the number of this message again.
+    cluster.propose_bytes(first, 7, 10);
+    cluster.restart(first);
+    cluster.node_mut(first).core.config.run_id += 100;
+    cluster.node_mut(first).core.proposals = crate::proposals::Proposals::new(1100 + first);
+    cluster.tick(4);
     cluster.stalled = Some(NodeId(leader));
     cluster.propose_bytes(first, 1, 10);
     cluster.tick(100);
     assert_eq!(cluster.leaders.len(), 1, "the fault may be that of the one follower");
     cluster.propose_bytes(second, 1, 10);
     cluster.tick(100);
-    assert_eq!(cluster.commands(first).len(), 2);
+    assert_eq!(cluster.commands(first).len(), 3);
 }
 
 #[test]

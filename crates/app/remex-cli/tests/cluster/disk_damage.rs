@@ -58,6 +58,12 @@ impl Segment {
         Self { path, bytes, groups }
     }
 
+    /// Returns a group with records. An idle node also writes empty groups, in which no damage shows.
+    fn middle_group(&self) -> usize {
+        let has_records = |offset: &&usize| self.bytes[**offset + GROUP_HEADER] != 0;
+        *self.groups[self.groups.len() / 2..].iter().find(has_records).unwrap()
+    }
+
     fn write(&self) {
         fs::write(&self.path, &self.bytes).unwrap();
     }
@@ -105,7 +111,7 @@ fn damage_inside_log_stops_single_node_with_file_and_offset() {
     let mut cluster = write_and_kill(1);
     let mut segment = Segment::newest(cluster.nodes()[0].data_directory());
     assert!(segment.groups.len() > 10, "{} groups", segment.groups.len());
-    let damaged = segment.groups[segment.groups.len() / 2];
+    let damaged = segment.middle_group();
     segment.bytes[damaged + GROUP_HEADER] ^= 0xff;
     segment.write();
 
@@ -156,7 +162,7 @@ fn wait_repaired(cluster: &mut Cluster, node: usize, cause: &str) {
 fn log_damage_of_stopped_member_is_repaired_from_other_members() {
     let mut cluster = write_and_kill(3);
     let mut segment = Segment::newest(cluster.nodes()[0].data_directory());
-    let damaged = segment.groups[segment.groups.len() / 2];
+    let damaged = segment.middle_group();
     segment.bytes[damaged + GROUP_HEADER] ^= 1;
     segment.write();
     let leader = cluster.wait_leader().unwrap();
@@ -208,7 +214,7 @@ fn engine_damage_of_running_member_is_repaired_from_other_members() {
         put(&cluster.nodes()[victim], "color", &number.to_string());
     }
     let mut segment = Segment::newest(cluster.nodes()[victim].data_directory());
-    let damaged = segment.groups[segment.groups.len() / 2];
+    let damaged = segment.middle_group();
     segment.bytes[damaged + GROUP_HEADER] ^= 1;
     let file = fs::OpenOptions::new().write(true).open(&segment.path).unwrap();
     file.write_all_at(&segment.bytes[damaged..damaged + BLOCK], damaged as u64).unwrap();

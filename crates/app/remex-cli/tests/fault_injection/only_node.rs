@@ -3,8 +3,11 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use remex_testkit::cluster::{Cluster, CommandOutput, Node, TEST_TIMEOUT, new_command};
+use remex_testkit::cluster::{
+    Cluster, CommandOutput, Node, TEST_TIMEOUT, new_command, wait_for_log_line,
+};
 use remex_testkit::shim::{Calls, Fault, Plan, Shim};
 use remex_testkit::wait;
 
@@ -113,10 +116,8 @@ impl Store {
 
     fn expect_rebuild(&mut self) {
         self.start();
-        wait::until("the rebuild", || {
-            self.node().logs().stderr().unwrap().contains("rebuilt the data")
-        });
         assert_eq!(self.read_all(), [""; 0]);
+        wait_for_log_line(&[self.node()], &["rebuilt the data"]);
     }
 
     fn recover(&self, options: &[&str]) -> CommandOutput {
@@ -128,7 +129,12 @@ impl Store {
     /// Expects a start to fail, follows its advice, and starts the node. Returns the report.
     fn expect_salvage(&mut self) -> String {
         self.node().start().unwrap();
-        assert!(!self.node().wait_exit(TEST_TIMEOUT).unwrap().success());
+        // A read finds the damage sooner than the check in the background.
+        let status = wait::until("the exit", || {
+            drop(self.node().get("/v1/kv/k40"));
+            self.node().wait_exit(Duration::ZERO)
+        });
+        assert!(!status.success());
         let log = self.node().logs().stderr().unwrap();
         let advice = format!("cluster recover --salvage --data-dir {}", self.data.display());
         assert!(log.trim_end().ends_with(&advice), "{log}");

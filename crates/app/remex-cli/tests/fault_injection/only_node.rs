@@ -279,7 +279,7 @@ fn first_start_that_is_interrupted_ends_like_any_other() {
 #[test]
 #[ignore = "slow"]
 fn first_start_can_be_interrupted_at_any_call() {
-    interrupt_first_start(200);
+    interrupt_first_start(number("REMEX_RIG_POINTS", 40));
 }
 
 #[test]

@@ -35,4 +35,4 @@ pub use gaps::{Gaps, SEEK_COST, range_through, row_cost};
 pub use lazy_value::{HeadLength, LazyRow, LazyRows, LazyValue, UnreadValue, ValueHead};
 pub use lsm::{Cleanup, Hole, LsmEngine, LsmOptions, Pace, Unreadable};
 pub use memory::MemoryEngine;
-pub use pacing::{PacedFile, Pacer};
+pub use pacing::{PacedFile, PacedReader, Pacer};

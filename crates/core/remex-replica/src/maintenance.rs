@@ -181,6 +181,11 @@ impl<S: Storage, R> Replica<S, R> {
         write_pause(self.buffer_bytes, self.settings.buffer_bytes_max)
     }
 
+    /// Returns whether the replica will soon be [blocked](Self::is_blocked) unless a flush ends.
+    pub fn is_short_of_memory(&self) -> bool {
+        self.buffer_bytes > self.settings.buffer_bytes_max / 6 * 5
+    }
+
     /// Starts the maintenance jobs that are due.
     pub(crate) fn maintain(&mut self, host: &mut impl Host<S, R>) {
         if self.measurement_is_due() {

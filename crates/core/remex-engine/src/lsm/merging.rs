@@ -4,6 +4,8 @@
 //! keys hardly notice these (`run_filter`), but a scan must open each one. So under heavy writes, merges wait longer, unless
 //! scans have paid too much for that.
 
+use std::fs::File;
+use std::io;
 use std::ops::Bound;
 use std::sync::atomic::Ordering;
 
@@ -11,7 +13,7 @@ use super::LsmEngine;
 use super::library::Compaction;
 use super::open_files::pending_runs_max;
 use super::scan::Scan;
-use crate::{Direction, EngineError};
+use crate::{Direction, EngineError, PacedReader};
 
 /// Each level holds this many times the data of the level above. A merge rewrites up to that many old rows for each new one.
 const LEVEL_RATIO: f32 = 5.0;
@@ -26,6 +28,9 @@ const WAITING_TABLES_MAX: u64 = 48;
 /// Each run that a scan opens justifies merging this many bytes. That costs more time than the scan has lost, but no client
 /// waits for it.
 const BYTES_PER_SCANNED_RUN: u64 = 16 << 10;
+
+/// The page cache of a small machine would not keep more until the merge needs it.
+const PRELOADED_BYTES_MAX: u64 = 256 << 20;
 
 /// How fast clients write at the moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,6 +57,20 @@ impl LsmEngine {
     pub(super) fn make_room_for_run(&self) -> Result<(), EngineError> {
         while self.tree.new_runs() >= pending_runs_max() && self.merge_tables(0, Pace::Calm)? {}
         Ok(())
+    }
+
+    /// Loads the tables of a merge into the page cache in small pieces. For the storage library, Linux would read megabytes at once.
+    pub(super) fn preload(&self, compaction: Compaction) {
+        let mut bytes = 0;
+        for table in self.tree.inputs(compaction) {
+            bytes += table.file_bytes();
+            if bytes > PRELOADED_BYTES_MAX || self.pacer().is_hurried() {
+                return;
+            }
+            // Errors are left to the merge.
+            let Ok(file) = File::open(table.path()) else { return };
+            io::copy(&mut PacedReader::new(file, self.pacer()), &mut io::sink()).ok();
+        }
     }
 
     /// Runs one merge if it is due. See [`Self::maintain_staggered`] for `position`.

@@ -76,7 +76,7 @@ pub use self::salvage::{Hole, Unreadable};
 use self::scan::{with_lazy_values, with_values};
 use self::scrub::ScrubParts;
 use self::tombstones::find_stored_gaps;
-use self::values::{Folder, Sweeper, Thoroughness};
+use self::values::{Folder, Sweeper, Thoroughness, Windows};
 use self::view::Views;
 use crate::{
     Direction, DropFilter, Engine, EngineError, HeadLength, LazyRows, LazyValue, Pacer, RowSink,
@@ -244,6 +244,7 @@ impl LsmEngine {
     }
 
     fn compact_with(&self, compaction: Compaction) -> Result<bool, EngineError> {
+        self.preload(compaction);
         self.rewrite(|| {
             self.hooks.first_table.store(self.tree.next_table_id(), Ordering::Relaxed);
             let before = self.tree.list_number();
@@ -337,7 +338,10 @@ impl Engine for LsmEngine {
     }
 
     fn scan(&self, start: Bound<&[u8]>, end: Bound<&[u8]>, direction: Direction) -> Rows {
-        with_values(self.start_scan(start, end, direction))
+        // Only a snapshot reads the whole store.
+        let is_whole = start == Bound::Unbounded && end == Bound::Unbounded;
+        let windows = if is_whole { Windows::in_background() } else { Windows::default() };
+        with_values(self.start_scan(start, end, direction), windows)
     }
 
     fn scan_lazy(

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::ops::{Bound, Range};
+use std::sync::Arc;
 
 use super::LsmEngine;
 use super::hooks::is_unneeded;
@@ -33,7 +34,7 @@ impl LsmEngine {
 /// `frames` has the addresses that are counted already, because several rows can share a frame of a value file.
 fn measure_table(
     table: &Table,
-    pacer: &Pacer,
+    pacer: &Arc<Pacer>,
     keys: &Range<&[u8]>,
     filter: Option<&DropFilter>,
     frames: &mut BTreeSet<u64>,

@@ -180,12 +180,11 @@ pub(super) fn with_lazy_values(scan: Scan) -> LazyRows {
 }
 
 /// Replaces the references in the rows of a scan by their values.
-pub(super) fn with_values(mut scan: Scan) -> Rows {
+pub(super) fn with_values(mut scan: Scan, mut windows: Windows) -> Rows {
     if scan.view.values.is_unused() {
         return Box::new(scan);
     }
     let view = Arc::clone(&scan.view);
-    let mut windows = Windows::default();
     let mut resolve = move |(key, row): (Bytes, Bytes)| {
         let value = match Reference::decode(&row) {
             Some(reference) => view.reader().read_row(&key, reference, &mut windows)?,

@@ -14,7 +14,10 @@ use xxhash_rust::xxh3::Xxh3Default;
 use super::library::{Manifest, TableId, Tree, check_table};
 use super::values::{FileList, ValueFile};
 use crate::error::{corrupt, read_error};
-use crate::{EngineError, Pacer};
+use crate::{EngineError, PacedReader, Pacer};
+
+/// Number of bytes in one step.
+const SLICE_BYTES: u64 = 1 << 20;
 
 /// Iterator that reads all files in parts.
 pub(super) struct ScrubParts {
@@ -32,7 +35,7 @@ pub(super) struct ScrubParts {
 struct FileReader {
     path: PathBuf,
     is_table: bool,
-    file: File,
+    file: PacedReader,
     bytes: u64,
     hasher: Box<Xxh3Default>,
     checksum: u128,
@@ -55,8 +58,7 @@ impl ScrubParts {
     fn slice(&mut self) -> Result<Option<u64>, EngineError> {
         loop {
             if let Some(reading) = &mut self.current {
-                self.pacer.pause();
-                match reading.slice(&mut self.buffer, self.pacer.piece_bytes())? {
+                match reading.slice(&mut self.buffer)? {
                     Some(bytes) => return Ok(Some(bytes)),
                     None => self.current = None,
                 }
@@ -71,7 +73,8 @@ impl ScrubParts {
             }
             let Some(file) = self.value_files.pop() else { return Ok(None) };
             if let Some(file) = file.upgrade() {
-                self.current = Some(FileReader::open(&file.path, file.entry.checksum, false)?);
+                self.current =
+                    Some(FileReader::open(&file.path, file.entry.checksum, false, &self.pacer)?);
             }
         }
     }
@@ -98,7 +101,7 @@ impl ScrubParts {
         let Some(table) = self.tree.tables().into_iter().find(|table| table.id() == id) else {
             return Ok(None);
         };
-        FileReader::open(table.path(), table.checksum(), true).map(Some)
+        FileReader::open(table.path(), table.checksum(), true, &self.pacer).map(Some)
     }
 }
 
@@ -116,12 +119,17 @@ impl Iterator for ScrubParts {
 }
 
 impl FileReader {
-    fn open(path: &Path, checksum: u128, is_table: bool) -> Result<Self, EngineError> {
+    fn open(
+        path: &Path,
+        checksum: u128,
+        is_table: bool,
+        pacer: &Arc<Pacer>,
+    ) -> Result<Self, EngineError> {
         let file = File::open(path).map_err(|error| read_error(path, error))?;
         Ok(Self {
             path: path.to_owned(),
             is_table,
-            file,
+            file: PacedReader::new(file, pacer),
             bytes: 0,
             hasher: Box::default(),
             checksum,
@@ -130,9 +138,9 @@ impl FileReader {
 
     /// Reads the next part of the file. Returns `None` at its end if the checksum is
     /// correct.
-    fn slice(&mut self, buffer: &mut Vec<u8>, bytes_max: u64) -> Result<Option<u64>, EngineError> {
+    fn slice(&mut self, buffer: &mut Vec<u8>) -> Result<Option<u64>, EngineError> {
         buffer.clear();
-        let read = (&self.file).take(bytes_max).read_to_end(buffer);
+        let read = (&mut self.file).take(SLICE_BYTES).read_to_end(buffer);
         let read = read.map_err(|error| read_error(&self.path, error))? as u64;
         if read == 0 {
             return match self.hasher.digest128() == self.checksum {

@@ -6,9 +6,12 @@
 //! Every pause is short, and none waits for another thread. So pacing cannot stop any work.
 
 mod paced_file;
+mod paced_reader;
 mod pacer;
 mod steps;
 
 pub use self::paced_file::PacedFile;
+pub use self::paced_reader::PacedReader;
 pub use self::pacer::Pacer;
+pub(crate) use self::pacer::SMALL_PIECE_BYTES;
 pub(crate) use self::steps::Steps;

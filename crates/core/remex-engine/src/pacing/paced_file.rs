@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::sync::Arc;
 
+use super::paced_reader::disable_read_ahead;
 use super::pacer::Pacer;
 use super::steps::Steps;
 
@@ -19,6 +20,8 @@ pub struct PacedFile {
 impl PacedFile {
     /// Writes from the current position of the file on.
     pub fn new(file: File, pacer: &Arc<Pacer>) -> Self {
+        // The caller may read the file again through a clone, which shares this setting.
+        disable_read_ahead(&file);
         let steps = Steps::new(pacer);
         Self { file, left_bytes: steps.bytes(), steps }
     }

@@ -8,17 +8,24 @@ pub(super) const PIECE_BYTES: u64 = 1 << 20;
 
 /// The size of a piece while the foreground is delayed. Smaller ones would use up the operations of a cheap disk, because each
 /// sync also writes the journal of the file system.
-const SMALL_PIECE_BYTES: u64 = 256 << 10;
+pub(crate) const SMALL_PIECE_BYTES: u64 = 256 << 10;
 
 /// The foreground counts as delayed if it takes this much longer than usual.
 const DELAY_MIN: Duration = Duration::from_millis(4);
 
+/// The first syncs say nothing about the disk, because they wait behind the work that follows a start.
+const FIRST_USUAL_SYNC: Duration = Duration::from_millis(2);
+
 /// Pieces stay small for this time after a delay. Many disks allow short bursts, so a few fast syncs prove nothing.
 const CAUTION: Duration = Duration::from_secs(60);
+const FIRST_CAUTION: Duration = Duration::from_secs(5);
 
 /// After a delay, background work pauses this many times as long.
 const PAUSE_FACTOR: u32 = 3;
 const PAUSE_MAX: Duration = Duration::from_millis(100);
+
+/// From this delay on, all threads also keep a distance between their pieces. Otherwise they would end their pauses together.
+const LONG_DELAY: Duration = Duration::from_millis(10);
 
 /// Each byte in the log causes work for flushes and merges. The pauses leave time for this many bytes of it.
 const WORK_PER_LOG_BYTE: u64 = 4;
@@ -32,7 +39,7 @@ const RATE_INTERVAL: Duration = Duration::from_millis(500);
 /// The time for which one call of [`Pacer::hurry`] holds.
 const HURRY: Duration = Duration::from_secs(5);
 
-/// Paces the background work of one node. It does nothing until the foreground reports a delay.
+/// Paces the background work of one node. It does nothing until the foreground reports to it.
 #[derive(Debug)]
 pub struct Pacer(Mutex<Load>);
 
@@ -69,7 +76,7 @@ impl Pacer {
         self.load().is_hurried(Instant::now())
     }
 
-    /// Returns how many bytes background work may read or sync at once.
+    /// Returns how many bytes background work may sync at once.
     pub fn piece_bytes(&self) -> u64 {
         self.load().piece_bytes(Instant::now())
     }
@@ -80,35 +87,16 @@ impl Pacer {
         loop {
             let pause = self.load().remaining_pause(begun, Instant::now());
             if pause.is_zero() {
-                return;
+                break;
             }
             std::thread::sleep(pause);
         }
-    }
-
-    /// Begins background work that only reads.
-    pub(crate) fn reads(&self) -> Reads<'_> {
-        Reads { pacer: self, bytes: 0 }
+        let until_turn = self.load().take_turn(Instant::now());
+        std::thread::sleep(until_turn);
     }
 
     fn load(&self) -> MutexGuard<'_, Load> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-/// Pauses after each piece that was read.
-pub(crate) struct Reads<'a> {
-    pacer: &'a Pacer,
-    bytes: u64,
-}
-
-impl Reads<'_> {
-    pub(crate) fn add(&mut self, bytes: u64) {
-        self.bytes += bytes;
-        if self.bytes >= SMALL_PIECE_BYTES {
-            self.bytes = 0;
-            self.pacer.pause();
-        }
     }
 }
 
@@ -118,6 +106,9 @@ struct Load {
     /// The duration of a sync that waits for nothing else.
     usual_sync: Option<Duration>,
     paused_until: Instant,
+    /// The time between the starts of two pieces. Each long delay adds to it, and each piece shortens it.
+    distance: Duration,
+    next_turn: Instant,
     cautious_until: Instant,
     hurried_until: Instant,
     log_bytes_per_second: u64,
@@ -130,6 +121,8 @@ impl Load {
         Self {
             usual_sync: None,
             paused_until: now,
+            distance: Duration::ZERO,
+            next_turn: now,
             cautious_until: now,
             hurried_until: now,
             log_bytes_per_second: 0,
@@ -140,8 +133,11 @@ impl Load {
 
     fn record_sync(&mut self, now: Instant, took: Duration, bytes: u64) {
         // This minimum rises slowly, so that it follows a disk that has become slower.
-        let usual = self.usual_sync.map_or(took, |usual| took.min(usual + usual / 1024));
-        self.usual_sync = Some(usual);
+        let usual = took.min(self.usual_sync.map_or(FIRST_USUAL_SYNC, |usual| usual + usual / 512));
+        if self.usual_sync.replace(usual).is_none() {
+            // Much work follows a start, before any delay can show how slow the disk is.
+            self.cautious_until = now + FIRST_CAUTION;
+        }
         let delay = took.saturating_sub(usual);
         // The latency of a slow disk varies more.
         if delay >= DELAY_MIN.max(usual / 2) {
@@ -162,6 +158,9 @@ impl Load {
         let pause = PAUSE_MAX.min(delay * PAUSE_FACTOR);
         self.paused_until = self.paused_until.max(now + pause);
         self.cautious_until = now + CAUTION;
+        if delay >= LONG_DELAY {
+            self.distance = self.pause_max(now).min(self.distance + delay / 4);
+        }
     }
 
     fn log_rate(&self, now: Instant) -> u64 {
@@ -181,14 +180,30 @@ impl Load {
         }
     }
 
-    fn remaining_pause(&self, begun: Instant, now: Instant) -> Duration {
+    fn pause_max(&self, now: Instant) -> Duration {
         if self.is_hurried(now) {
             return Duration::ZERO;
         }
         let work_per_second = WORK_PER_LOG_BYTE * self.log_rate(now).max(1);
         let time_per_piece = Duration::from_micros(SMALL_PIECE_BYTES * 1_000_000 / work_per_second);
-        let latest = begun + time_per_piece.min(PAUSE_MAX);
-        self.paused_until.min(latest).saturating_duration_since(now)
+        time_per_piece.min(PAUSE_MAX)
+    }
+
+    fn remaining_pause(&self, begun: Instant, now: Instant) -> Duration {
+        self.paused_until.min(begun + self.pause_max(now)).saturating_duration_since(now)
+    }
+
+    /// Reserves the time for one piece, and returns how long it must wait.
+    fn take_turn(&mut self, now: Instant) -> Duration {
+        // A distance protects only a foreground that is still active.
+        let is_idle = now > self.paused_until + 4 * RATE_INTERVAL && self.log_rate(now) == 0;
+        if is_idle || self.is_hurried(now) {
+            self.distance = Duration::ZERO;
+        }
+        let turn = self.next_turn.max(now);
+        self.next_turn = turn + self.distance;
+        self.distance = self.distance * 31 / 32;
+        turn - now
     }
 }
 
@@ -202,7 +217,7 @@ mod tests {
     fn load_after(usual: Duration, bytes_per_second: u64, last: Duration) -> (Load, Instant) {
         let start = Instant::now();
         let now = start + 1000 * MS;
-        let mut load = Load::new(start);
+        let mut load = Load { usual_sync: Some(usual), ..Load::new(start) };
         load.record_sync(now, usual, bytes_per_second);
         load.record_sync(now, last, 0);
         (load, now)
@@ -226,6 +241,25 @@ mod tests {
         assert!((29 * MS..=30 * MS).contains(&pace(&load, now).1));
         assert_eq!(pace(&load, now + 30 * MS), (SMALL_PIECE_BYTES, Duration::ZERO));
         assert_eq!(pace(&load, now + CAUTION), (PIECE_BYTES, Duration::ZERO));
+    }
+
+    #[test]
+    fn slow_syncs_after_a_start_count_as_delays_until_they_last() {
+        let mut now = Instant::now();
+        let mut load = Load::new(now);
+        let pauses = Vec::from_iter((0..2000).map(|_| {
+            now += 30 * MS;
+            load.record_sync(now, 30 * MS, 0);
+            !pace(&load, now).1.is_zero()
+        }));
+        assert_eq!([pauses[0], pauses[100], pauses[1999]], [true, true, false]);
+    }
+
+    #[test]
+    fn threads_take_turns_after_a_long_delay() {
+        let (mut load, now) = load_after(MS, 1000, 43 * MS);
+        assert_eq!([(); 3].map(|()| load.take_turn(now).as_millis()), [0, 10, 20]);
+        assert_eq!([(); 3].map(|()| load.take_turn(now + CAUTION).as_millis()), [0; 3]);
     }
 
     #[test]

@@ -99,7 +99,7 @@ impl Model {
     pub(crate) fn check(&self, engine: &LsmEngine) {
         self.check_rows(engine.scan(Unbounded, Unbounded, Direction::Forward));
         self.check_rows(engine.scan(Unbounded, Unbounded, Direction::Backward));
-        engine.read_ahead(&mut self.rows.keys().cloned());
+        engine.read_ahead(&mut self.rows.keys().cloned(), true);
         assert!(self.rows.iter().all(|(key, value)| engine.get(key).unwrap().unwrap() == value));
         engine.scrub().sum::<Result<u64, _>>().unwrap();
     }

@@ -5,7 +5,7 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use remex_engine::{PacedFile, Pacer};
+use remex_engine::{PacedFile, PacedReader, Pacer};
 use remex_input::lookup::{self, Need};
 
 use super::{Storage, parse_name, partial_name};
@@ -47,7 +47,7 @@ impl Storage for DirectoryStorage {
     }
 
     fn read(&self, name: &str) -> io::Result<Box<dyn Read + '_>> {
-        Ok(Box::new(open_file(&self.path.join(name))?))
+        Ok(Box::new(PacedReader::new(open_file(&self.path.join(name))?, &self.pacer)))
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {

@@ -1,9 +1,9 @@
 //! One sorted file of rows.
 
 use std::fs::File;
-use std::io::BufReader;
 use std::ops::Bound;
 use std::path::Path;
+use std::sync::Arc;
 
 use lsm_tree::table::filter::standard_bloom::Builder;
 use lsm_tree::table::{Block as RawBlock, BlockHandle, BlockOffset};
@@ -11,7 +11,7 @@ use lsm_tree::{Result, SeqNo, UserKey};
 
 use super::block::{Block, BlockPlace, BlockRow, TableRow, decode};
 use super::{NEWEST, TableId};
-use crate::Pacer;
+use crate::{PacedReader, Pacer};
 
 /// The file of a replaced table is deleted when its last clone is dropped.
 #[derive(Clone)]
@@ -78,16 +78,14 @@ impl Table {
     }
 
     /// Reads all blocks in order as background work, without the cache.
-    pub(crate) fn read_blocks(&self, pacer: &Pacer) -> Result<impl Iterator<Item = Result<Block>>> {
+    pub(crate) fn read_blocks(
+        &self,
+        pacer: &Arc<Pacer>,
+    ) -> Result<impl Iterator<Item = Result<Block>>> {
         let metadata = &self.0.metadata;
-        let mut file = BufReader::with_capacity(64 << 10, File::open(self.path())?);
-        let mut reads = pacer.reads();
-        let read = move |_| {
-            let block =
-                Block::new(RawBlock::from_reader(&mut file, metadata.data_block_compression)?)?;
-            reads.add(block.stored_bytes());
-            Ok(block)
-        };
+        let mut file = PacedReader::new(File::open(self.path())?, pacer);
+        let read =
+            move |_| Block::new(RawBlock::from_reader(&mut file, metadata.data_block_compression)?);
         Ok((0..metadata.data_block_count).map(read))
     }
 

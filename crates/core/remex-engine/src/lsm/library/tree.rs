@@ -3,7 +3,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use lsm_tree::compaction::{CompactionStrategy, Factory, Fifo, Leveled, MoveDown, PullDown};
+use lsm_tree::compaction::{
+    Choice, CompactionStrategy, Factory, Fifo, Leveled, MoveDown, PullDown,
+};
 use lsm_tree::config::{CompressionPolicy, PinningPolicy, RestartIntervalPolicy};
 use lsm_tree::table::Writer;
 use lsm_tree::{
@@ -35,6 +37,12 @@ pub(crate) enum Compaction {
     MoveLevel { from: u8, to: u8 },
     /// Deletes all tables of level 0.
     DropFirstLevel,
+}
+
+/// How the library runs a [`Compaction`].
+enum Strategy {
+    Partial(Arc<dyn CompactionStrategy>),
+    Whole { table_bytes: u64 },
 }
 
 /// The tables at one moment.
@@ -134,6 +142,30 @@ impl Tree {
     }
 
     pub(crate) fn compact(&self, compaction: Compaction) -> Result<()> {
+        match Self::strategy(compaction) {
+            Strategy::Partial(strategy) => self.inner.compact(strategy, NEWEST),
+            Strategy::Whole { table_bytes } => self.inner.major_compact(table_bytes, NEWEST),
+        }
+    }
+
+    /// Returns the tables that a compaction would read now.
+    pub(crate) fn inputs(&self, compaction: Compaction) -> Vec<Table> {
+        let Strategy::Partial(strategy) = Self::strategy(compaction) else { return self.tables() };
+        let version = self.inner.current_version();
+        let Choice::Merge(input) =
+            strategy.choose(&version, self.inner.tree_config(), &Default::default())
+        else {
+            return Vec::new();
+        };
+        version
+            .iter_tables()
+            .filter(|it| input.table_ids.contains(&it.id()))
+            .cloned()
+            .map(Table)
+            .collect()
+    }
+
+    fn strategy(compaction: Compaction) -> Strategy {
         let leveled = |tables, bytes| {
             Leveled::default().with_l0_threshold(tables).with_table_target_size(bytes)
         };
@@ -143,14 +175,12 @@ impl Tree {
             }
             // The size of each level follows from that of level 0, so all are full.
             Compaction::Downward { table_bytes } => Arc::new(leveled(0, table_bytes)),
-            Compaction::Whole { table_bytes } => {
-                return self.inner.major_compact(table_bytes, NEWEST);
-            }
+            Compaction::Whole { table_bytes } => return Strategy::Whole { table_bytes },
             Compaction::MergeLevel { from, to } => Arc::new(PullDown(from, to)),
             Compaction::MoveLevel { from, to } => Arc::new(MoveDown(from, to)),
             Compaction::DropFirstLevel => Arc::new(Fifo::new(0, None)),
         };
-        self.inner.compact(strategy, NEWEST)
+        Strategy::Partial(strategy)
     }
 
     /// Deletes the tables that have only keys from `start` up to `end`.

@@ -3,6 +3,7 @@
 use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
+use super::pieces::Pieces;
 use super::reader::Window;
 use crate::EngineError;
 use crate::lsm::LsmEngine;
@@ -46,11 +47,11 @@ impl LsmEngine {
             }
         }
         let mut window = Window::default();
-        let mut reads = self.indexing.pacer.reads();
+        let mut pieces = Pieces::default();
         for &span in planned.get(&file.entry.id).into_iter().flatten() {
             let offset = file.offset_of(span.address)?.expect("a value file never changes");
+            pieces.request(file, offset, span.bytes, self.pacer())?;
             heads.add_frame(span.address, &window.frame(file, offset, span)?)?;
-            reads.add(span.bytes.into());
         }
         file.heads.write(heads)?;
         planned.remove(&file.entry.id);

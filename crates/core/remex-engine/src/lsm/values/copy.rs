@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use super::file::{Folder, ValueFile};
 use super::list::FileList;
+use super::pieces::Pieces;
 use super::plan::Needed;
 use super::reader::Window;
 use super::writer::FileWriter;
@@ -31,6 +32,7 @@ pub(super) fn copy(
         writers.insert(expiry, FileWriter::create(folder, first.span.address)?);
     }
     let (mut windows, mut source) = (BTreeMap::<u64, Window>::new(), 0);
+    let mut pieces = Pieces::default();
     for &Needed { span, expiry } in frames {
         let (file, offset) = list.locate(span.address)?.expect("only this plan removes frames");
         let (_, writer) =
@@ -39,6 +41,7 @@ pub(super) fn copy(
         if std::mem::replace(&mut source, file.entry.first_address) != source {
             windows.clear();
         }
+        pieces.request(file, offset, span.bytes, &folder.indexing.pacer)?;
         let window = windows.entry(file.entry.id).or_default();
         writer.push(span.address, &window.frame(file, offset, span)?)?;
     }

@@ -23,6 +23,7 @@ use super::extent::{Extent, decode_extents, encode_extents};
 use super::format::{decode_frame, encode_frame, is_intact};
 use crate::lsm::key_index::Indexing;
 use crate::lsm::library::Slice;
+use crate::lsm::read_ahead::will_need;
 use crate::{HeadLength, ValueHead};
 
 /// Blocks are small, because a listing after random overwrites needs another one for each key.
@@ -121,14 +122,7 @@ impl HeadFile {
             return Ok(Arc::clone(extents));
         }
         // Overwrites soon need most of the blocks, and a cheap disk takes about as long for one as for the whole file.
-        #[cfg(target_os = "linux")]
-        rustix::fs::fadvise(
-            &*self.descriptor.open(&self.path)?,
-            0,
-            None,
-            rustix::fs::Advice::WillNeed,
-        )
-        .ok();
+        will_need(&*self.descriptor.open(&self.path)?, 0, self.bytes());
         let end = self.bytes().checked_sub(END_BYTES).ok_or_else(damage)?;
         let start = self.read(end, end + END_BYTES)?.as_slice().get_u64_le();
         let extents = decode_extents(&self.read(start, end)?).ok_or_else(damage)?;

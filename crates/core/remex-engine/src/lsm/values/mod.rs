@@ -28,6 +28,7 @@ mod head_file;
 mod head_folder;
 mod list;
 mod needed;
+mod pieces;
 mod plan;
 mod reader;
 mod sweep;

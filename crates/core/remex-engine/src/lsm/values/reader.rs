@@ -5,6 +5,7 @@ use bytes::Bytes;
 use super::file::ValueFile;
 use super::format::{Reference, Span, decode_frame, into_value, is_intact};
 use super::list::FileList;
+use super::pieces::Pieces;
 use crate::EngineError;
 use crate::lsm::block_rows::{READ_BYTES_MAX, admits};
 use crate::lsm::key_index::Indexing;
@@ -61,9 +62,14 @@ const WINDOWS_MAX: usize = 16;
 pub(crate) struct Windows {
     /// The most recently used one is the last.
     windows: Vec<Window>,
+    pieces: Option<Pieces>,
 }
 
 impl Windows {
+    pub(crate) fn in_background() -> Self {
+        Self { windows: Vec::new(), pieces: Some(Pieces::default()) }
+    }
+
     fn select(&mut self, file: &ValueFile) -> &mut Window {
         let window = match self.windows.iter().rposition(|it| it.file == file.entry.id) {
             Some(position) => self.windows.remove(position),
@@ -126,10 +132,14 @@ impl Reader<'_> {
                 let Some((file, offset)) = self.files.locate(span.address)? else {
                     return Ok(None);
                 };
+                if let Some(pieces) = &mut windows.pieces {
+                    pieces.request(file, offset, span.bytes, &self.indexing.pacer)?;
+                }
                 let frame = windows.select(file).frame(file, offset, span)?;
                 let damage = || file.damage("value", offset);
-                // The scan soon needs the other values of a pack.
-                let is_cached = part.is_some() || admits(self.indexing);
+                // The scan soon needs the other values of a pack. Background work must not displace the heads that puts need.
+                let is_cached =
+                    part.is_some() || (windows.pieces.is_none() && admits(self.indexing));
                 if !is_cached {
                     return into_value(frame).ok_or_else(damage).map(Some);
                 }

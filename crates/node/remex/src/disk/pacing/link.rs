@@ -15,7 +15,7 @@ pub(super) const WINDOW: Duration = Duration::from_millis(50);
 /// A window is compared with this many earlier ones. So a lasting change of the latency soon counts as usual.
 const WINDOWS_MAX: usize = 400;
 
-/// A window is congested if it is this much slower than nine in ten of the earlier ones.
+/// A window is late if it is this much slower than most earlier ones, and by half.
 const DELAY_MIN: Duration = Duration::from_millis(4);
 
 /// After this time without a write, transfers may use the whole link.
@@ -70,6 +70,7 @@ struct Latencies {
     /// The fastest write of the current window, and that of each earlier one.
     fastest: Option<Duration>,
     earlier: VecDeque<Duration>,
+    was_late: bool,
     congestions: u64,
 }
 
@@ -80,10 +81,14 @@ impl Latencies {
             self.fastest = Some(fastest);
             return;
         }
-        let faster = self.earlier.iter().filter(|it| **it + DELAY_MIN < fastest).count();
-        if 10 * faster > 9 * self.earlier.len() {
+        let faster =
+            self.earlier.iter().filter(|&&it| it + DELAY_MIN.max(it / 2) < fastest).count();
+        let is_late = 2 * faster > self.earlier.len();
+        // One slow sync can fill a whole window.
+        if is_late && self.was_late {
             self.congestions += 1;
         }
+        self.was_late = is_late;
         self.earlier.push_front(fastest);
         self.earlier.truncate(WINDOWS_MAX);
         self.window_start = Some(now);
@@ -107,8 +112,8 @@ mod tests {
         };
         assert_eq!(congestions_after(&[30, 31]), 0);
         assert_eq!(congestions_after(&[30, 200, 90]), 0);
-        let congestions = congestions_after(&[45]);
+        let congestions = congestions_after(&[60]);
         assert!(congestions > 0);
-        assert_eq!(congestions_after(&[45]), congestions);
+        assert_eq!(congestions_after(&[60]), congestions);
     }
 }

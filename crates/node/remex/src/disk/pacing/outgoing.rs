@@ -5,21 +5,21 @@ use std::io::{self, Read};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use remex_engine::Pacer;
+use remex_engine::{PacedReader, Pacer};
 
 use super::link::{Link, WINDOW};
 
 const FIRST_BYTES_PER_SECOND: u64 = 1 << 20;
 
-/// A transfer keeps this fraction (1/8) of its highest rate, so that it ends even if it is not the cause of the delays.
-const KEPT_PART: u64 = 8;
+/// A transfer keeps this fraction (1/6) of its highest rate, so that it ends even if it is not the cause of the delays.
+const KEPT_PART: u64 = 6;
 
 /// The link needs at most this long for one read.
 const READ_MS: u64 = 4;
 
 #[derive(Debug)]
 pub(crate) struct OutgoingFile {
-    file: File,
+    file: PacedReader,
     disk: Arc<Pacer>,
     link: Arc<Link>,
     rate: Rate,
@@ -32,6 +32,7 @@ pub(crate) struct OutgoingFile {
 
 impl OutgoingFile {
     pub(crate) fn new(file: File, disk: Arc<Pacer>, link: Arc<Link>) -> Self {
+        let file = PacedReader::new(file, &disk);
         let now = Instant::now();
         let congestions = link.congestions();
         Self {

@@ -28,7 +28,7 @@ impl Feedback {
         if at_tick {
             self.is_leader = outputs.status.read(|values| values.leadership.role == Role::Leader);
             // Writes would soon wait for memory or for disk space, which only background work frees.
-            if outputs.status.read(|values| values.is_crowded || values.frees_space) {
+            if replica.is_short_of_memory() || outputs.status.read(|values| values.frees_space) {
                 outputs.snapshot_dir.pacer.hurry();
             }
         }

@@ -1,0 +1,46 @@
+//! [`Pieces`]: lets background work read value files in few, paced requests.
+//!
+//! After overwrites, the needed values of a file have gaps between them. The kernel would read each one by itself, and so use up
+//! the operations of a cheap disk.
+
+use std::collections::BTreeSet;
+
+use super::file::ValueFile;
+use crate::lsm::block_rows::READ_BYTES_MAX;
+use crate::lsm::read_ahead::will_need;
+use crate::pacing::SMALL_PIECE_BYTES;
+use crate::{EngineError, Pacer};
+
+/// Earlier pieces may have left the page cache.
+const REQUESTED_MAX: usize = 256;
+
+#[derive(Default)]
+pub(super) struct Pieces {
+    /// The id of the file and the offset of each piece.
+    requested: BTreeSet<(u64, u64)>,
+}
+
+impl Pieces {
+    /// Prepares the read of a frame.
+    pub(super) fn request(
+        &mut self,
+        file: &ValueFile,
+        offset: u64,
+        bytes: u32,
+        pacer: &Pacer,
+    ) -> Result<(), EngineError> {
+        if self.requested.len() >= REQUESTED_MAX {
+            self.requested.clear();
+        }
+        // A window reads beyond its frame. If it missed the cache there, Linux would read megabytes ahead.
+        let end = offset + READ_BYTES_MAX.max(bytes.into());
+        for piece in offset / SMALL_PIECE_BYTES..end.div_ceil(SMALL_PIECE_BYTES) {
+            let start = piece * SMALL_PIECE_BYTES;
+            if self.requested.insert((file.entry.id, start)) {
+                pacer.pause();
+                will_need(&*file.open()?, start, SMALL_PIECE_BYTES);
+            }
+        }
+        Ok(())
+    }
+}

@@ -151,6 +151,11 @@ impl<D: Disk> Log<D> {
         })
     }
 
+    /// Returns whether [`Log::append`] will soon have to create a segment itself, unless a [`SpareJob`] ends first.
+    pub fn needs_spare_soon(&self) -> bool {
+        self.spares.is_empty() && self.free_space() < self.active().bytes / 5 * 2
+    }
+
     /// Makes new segments large enough for an entry of this size, until the log is opened again.
     pub fn enlarge_segments(&mut self, entry_bytes: usize) {
         let missing = (entry_bytes as u64).saturating_sub(self.options.entry_bytes_max());

@@ -113,6 +113,11 @@ impl<D: Disk> LogWriter<D> {
         }
     }
 
+    /// See [`Log::needs_spare_soon`].
+    pub fn needs_spare_soon(&self) -> bool {
+        self.log.needs_spare_soon()
+    }
+
     /// Carries out all requests. Writes are synced together at the end.
     ///
     /// # Errors

@@ -58,6 +58,7 @@ impl ScrubParts {
     fn slice(&mut self) -> Result<Option<u64>, EngineError> {
         loop {
             if let Some(reading) = &mut self.current {
+                self.pacer.yield_to_others();
                 match reading.slice(&mut self.buffer)? {
                     Some(bytes) => return Ok(Some(bytes)),
                     None => self.current = None,

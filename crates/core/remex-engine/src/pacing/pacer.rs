@@ -27,6 +27,8 @@ const PAUSE_MAX: Duration = Duration::from_millis(100);
 /// From this delay on, all threads also keep a distance between their pieces. Otherwise they would end their pauses together.
 const LONG_DELAY: Duration = Duration::from_millis(10);
 
+const YIELDED_TURNS: u32 = 8;
+
 /// Each byte in the log causes work for flushes and merges. The pauses leave time for this many bytes of it.
 const WORK_PER_LOG_BYTE: u64 = 4;
 
@@ -66,7 +68,7 @@ impl Pacer {
         result
     }
 
-    /// Suspends the pacing for some seconds, because clients would soon have to wait for the background work itself.
+    /// Suspends the pauses for some seconds, because clients would soon have to wait for the background work itself.
     pub fn hurry(&self) {
         self.load().hurried_until = Instant::now() + HURRY;
     }
@@ -93,6 +95,12 @@ impl Pacer {
         }
         let until_turn = self.load().take_turn(Instant::now());
         std::thread::sleep(until_turn);
+    }
+
+    /// Lets other background work go first while the disk is scarce. This is for work that no write will ever wait for.
+    pub(crate) fn yield_to_others(&self) {
+        let distance = self.load().distance;
+        std::thread::sleep(distance * YIELDED_TURNS);
     }
 
     fn load(&self) -> MutexGuard<'_, Load> {
@@ -159,7 +167,7 @@ impl Load {
         self.paused_until = self.paused_until.max(now + pause);
         self.cautious_until = now + CAUTION;
         if delay >= LONG_DELAY {
-            self.distance = self.pause_max(now).min(self.distance + delay / 4);
+            self.distance = self.time_per_piece(now).min(self.distance + delay / 4);
         }
     }
 
@@ -173,32 +181,36 @@ impl Load {
     }
 
     fn piece_bytes(&self, now: Instant) -> u64 {
-        if now < self.cautious_until && !self.is_hurried(now) {
+        if now < self.cautious_until && self.log_rate(now) < BUSY_BYTES_PER_SECOND {
             SMALL_PIECE_BYTES
         } else {
             PIECE_BYTES
         }
     }
 
-    fn pause_max(&self, now: Instant) -> Duration {
-        if self.is_hurried(now) {
-            return Duration::ZERO;
-        }
+    /// Returns the longest pause with which the work keeps up with the log.
+    fn time_per_piece(&self, now: Instant) -> Duration {
         let work_per_second = WORK_PER_LOG_BYTE * self.log_rate(now).max(1);
         let time_per_piece = Duration::from_micros(SMALL_PIECE_BYTES * 1_000_000 / work_per_second);
         time_per_piece.min(PAUSE_MAX)
     }
 
     fn remaining_pause(&self, begun: Instant, now: Instant) -> Duration {
-        self.paused_until.min(begun + self.pause_max(now)).saturating_duration_since(now)
+        if self.is_hurried(now) {
+            return Duration::ZERO;
+        }
+        self.paused_until.min(begun + self.time_per_piece(now)).saturating_duration_since(now)
     }
 
     /// Reserves the time for one piece, and returns how long it must wait.
     fn take_turn(&mut self, now: Instant) -> Duration {
         // A distance protects only a foreground that is still active.
         let is_idle = now > self.paused_until + 4 * RATE_INTERVAL && self.log_rate(now) == 0;
-        if is_idle || self.is_hurried(now) {
+        if is_idle || self.log_rate(now) >= BUSY_BYTES_PER_SECOND {
             self.distance = Duration::ZERO;
+        }
+        if self.is_hurried(now) {
+            return Duration::ZERO;
         }
         let turn = self.next_turn.max(now);
         self.next_turn = turn + self.distance;
@@ -278,6 +290,6 @@ mod tests {
         assert_eq!(pauses, [100, 62, 15, 0]);
         let (mut load, now) = load_after(MS, 0, 500 * MS);
         load.hurried_until = now + HURRY;
-        assert_eq!(pace(&load, now), (PIECE_BYTES, Duration::ZERO));
+        assert_eq!(pace(&load, now), (SMALL_PIECE_BYTES, Duration::ZERO));
     }
 }

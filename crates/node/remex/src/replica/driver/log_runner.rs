@@ -149,6 +149,9 @@ impl TimedWriter {
             let took = begun.elapsed();
             self.record(took);
             self.pacer.record_sync(took, bytes);
+            if self.writer.needs_spare_soon() {
+                self.pacer.hurry();
+            }
         }
         Ok(done)
     }

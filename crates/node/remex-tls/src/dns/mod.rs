@@ -48,6 +48,13 @@ impl LookupError {
     pub fn is_unanswered(&self) -> bool {
         self.is_unanswered
     }
+
+    /// Returns whether no name server could look the name up. Unlike a silent one, a stopped name server fails at once.
+    pub fn is_temporary(&self) -> bool {
+        // The standard library hides the code `EAI_AGAIN`. These are its texts in glibc and musl.
+        const TEXTS: [&str; 2] = ["Temporary failure in name resolution", "Try again"];
+        self.is_unanswered || TEXTS.iter().any(|text| self.reason.contains(text))
+    }
 }
 
 impl From<LookupError> for io::Error {

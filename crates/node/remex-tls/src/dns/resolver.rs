@@ -216,6 +216,12 @@ mod tests {
     }
 
     #[test]
+    fn stopped_name_server_is_temporary_unlike_an_unknown_name() {
+        assert!(LookupError::new("n1", "Temporary failure in name resolution").is_temporary());
+        assert!(!LookupError::new("n1", "Name or service not known").is_temporary());
+    }
+
+    #[test]
     fn number_of_running_lookups_is_limited() {
         let (resolver, _server) = scripted();
         for number in 0..HOSTS_MAX {

@@ -121,13 +121,18 @@ fn of_problem(problem: &ClusterProblem, view: &ClusterView) -> Option<Finding> {
         {
             return None;
         }
-        (None, Some(member)) if matches!(code, "unreachable" | "no_data") => (
-            format!(
-                "{advice}. Only if it is lost permanently, run `{}`. To wait until it is ready:",
-                member_command("remove", member, view)
-            ),
-            wait_command(member),
-        ),
+        // A removal needs a quorum.
+        (None, Some(member))
+            if matches!(code, "unreachable" | "no_data") && !view.quorum.is_lost() =>
+        {
+            (
+                format!(
+                    "{advice}. Only if it is lost permanently, run `{}`. To wait until it is ready:",
+                    member_command("remove", member, view)
+                ),
+                wait_command(member),
+            )
+        }
         (None, member) => (
             format!("{advice}. Then wait until the node is ready:"),
             member.map_or("remex health --wait".to_owned(), wait_command),

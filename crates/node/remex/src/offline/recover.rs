@@ -1,5 +1,6 @@
 //! Creates a cluster of one node from the data of a stopped node, after the old cluster has lost its quorum.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
@@ -16,7 +17,7 @@ use crate::OpenError;
 use crate::disk::data_directory::{Directory, read_identity};
 use crate::disk::file_ops::remove_file;
 use crate::disk::placement::DataPart;
-use crate::disk::quarantine::keep_part;
+use crate::disk::quarantine::{LOSSES, keep_part, store_file};
 use crate::disk::replica_storage::SnapshotDir;
 use crate::replica::snapshots::export_to;
 
@@ -101,6 +102,14 @@ fn export(directory: &Directory, identity: &Path) -> Result<(), OpenError> {
     let workspace = create_workspace(directory)?;
     // Another leader may have replaced unconfirmed entries, and used their revisions for other writes.
     let replayed = replay(directory, identity, &workspace, skip_used_revisions)?;
+    if let Some(damage) = &replayed.survivor.damage {
+        // The old log may have the only copy of these writes. This file marks it as data that must stay.
+        let last = replayed.survivor.last;
+        let text = format!("LOST    any writes after log entry {last}: {damage}\n");
+        for parent in BTreeSet::from(directory.disks()) {
+            store_file(&parent, LOSSES, text.as_bytes()).map_err(|error| failed(&error))?;
+        }
+    }
     store_snapshot(directory, replayed)
 }
 

@@ -63,7 +63,10 @@ pub(crate) async fn handle_join(
     let replica = local.require_replica().map_err(|error| Error { hint: None, ..error })?;
     let own_cluster = replica.cluster.id;
     if let Some(other) = cluster.filter(|cluster| *cluster != own_cluster) {
-        let text = format!("this node belongs to cluster {own_cluster}, not to {other}");
+        let text = format!(
+            "this node belongs to cluster {own_cluster}, not to {other}; to join it, the new \
+             node needs an empty data directory, so move its data away"
+        );
         return Err(Error::new(ErrorCode::Conflict, text).into());
     }
     let version = replica.cluster.membership().version();

@@ -65,7 +65,7 @@ impl Report {
             );
         }
         if lines.is_empty() {
-            lines.push("Nothing is lost.".to_owned());
+            lines.push("The damage costs no data.".to_owned());
         }
         lines
     }
@@ -73,7 +73,7 @@ impl Report {
 
 fn describe_range(range: &KeyRange) -> String {
     let bounds = match (&range.start[..], &range.end) {
-        ([], None) => String::new(),
+        ([], None) => return "LOST    possibly all keys that are not in the log".to_owned(),
         ([], Some(end)) => format!(" before {}", quote(end)),
         (start, None) => format!(" after {}", quote(start)),
         (start, Some(end)) => format!(" between {} and {}", quote(start), quote(end)),

@@ -191,7 +191,13 @@ impl Report {
         let mut nodes: BTreeMap<&str, Vec<&Candidate>> = BTreeMap::new();
         for found in &self.directories {
             if let Some(damage) = &found.damage {
-                warnings.push(format!("{} has lost its newest writes: {damage}", found.place()));
+                warnings.push(format!(
+                    "{} is compared without its newest writes, which may still be readable: \
+                     {damage}. Before you recover another node, run: remex cluster recover \
+                     --salvage --dry-run --data-dir {}",
+                    found.place(),
+                    shell::quoted(&found.directory)
+                ));
             }
             nodes.entry(&found.node_id).or_default().push(found);
         }
@@ -234,8 +240,10 @@ impl Report {
                     .to_owned(),
             );
         }
-        let is_present =
-            |voter: &&String| self.directories.iter().any(|found| found.node_id == **voter);
+        // A node with a damaged log cannot vote before the others have a quorum.
+        let is_present = |voter: &&String| {
+            self.directories.iter().any(|found| found.node_id == **voter && found.damage.is_none())
+        };
         let present = newest.voters.iter().filter(is_present).count();
         if 2 * present > voters {
             lines.push(format!(
@@ -256,8 +264,9 @@ impl Report {
         }
         let machine = if newest.file.is_some() { ", run this on its machine" } else { "" };
         let directory = shell::quoted(&newest.directory);
+        let salvage = if newest.damage.is_some() { " --salvage" } else { "" };
         lines.push(format!(
-            "If the quorum is lost permanently{machine}: remex cluster recover --data-dir {directory}"
+            "If the quorum is lost permanently{machine}: remex cluster recover{salvage} --data-dir {directory}"
         ));
         lines
     }
@@ -381,6 +390,16 @@ mod tests {
         let report = report(vec![found]);
         let advice = report.advice(report.newest().unwrap()).join("\n");
         assert!(advice.ends_with("--data-dir '/mnt/old disk'"), "{advice}");
+    }
+
+    #[test]
+    fn damaged_log_needs_a_salvage_and_does_not_count_for_the_quorum() {
+        let damaged = Candidate { damage: Some("log".to_owned()), ..candidate(1, "c", (1, 2)) };
+        let report = report(vec![damaged, candidate(2, "c", (1, 1)), candidate(3, "c", (1, 1))]);
+        let advice = report.advice(report.newest().unwrap()).join("\n");
+        assert!(advice.ends_with("--salvage --data-dir /d1"), "{advice}");
+        assert!(!advice.contains("is a quorum"), "{advice}");
+        assert!(report.warnings()[0].contains("--salvage --dry-run"));
     }
 
     #[test]

@@ -207,7 +207,12 @@ fn check_lost(
     if survivor.is_quorum(&present) {
         let message =
             format!("the quorum of cluster {cluster} is not lost: {names} still {respond}");
-        return refused(message, start);
+        // A member also responds while it waits for a quorum to repair its data.
+        let hint = format!(
+            "{start}; if damaged data keeps the quorum from returning, stop all nodes, and run: \
+             remex cluster compare {data_dir} DIR..."
+        );
+        return refused(message, hint);
     }
     let compare = format!("remex cluster compare {data_dir} DIR...");
     refused(
@@ -218,12 +223,12 @@ fn check_lost(
     )
 }
 
-/// Returns an error if silent name servers have prevented the contact with a member, which may be running.
+/// Returns an error if failing name servers have prevented the contact with a member, which may be running.
 fn check_lookups(survivor: &Survivor) -> Result<(), Failure> {
     for (member, _) in survivor.membership.members() {
         let Some(error) = remex_tls::dns::find_problem(&member.peer_address) else { continue };
         let message = format!("cannot find out whether {} still runs: {error}", member.name);
-        if error.is_unanswered() {
+        if error.is_temporary() {
             let hint = "check the name servers in /etc/resolv.conf; to recover the node anyway, add --force";
             return Err(
                 Failure::new(Exit::Protected, format!("{message}; nothing was changed")).hint(hint)
@@ -353,7 +358,7 @@ mod tests {
         refused(
             &survivor(3),
             &answers(&[2], 0xc1),
-            &["not lost: n2 still responds;", "remex serve"],
+            &["not lost: n2 still responds;", "remex serve", "remex cluster compare"],
         );
         refused(
             &survivor(5),

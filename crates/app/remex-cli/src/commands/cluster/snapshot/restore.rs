@@ -120,6 +120,8 @@ pub(crate) fn note_start(name: Option<&str>, data_dir: &Path, globals: &Globals)
         "Each node keeps its usual command, also with `remex as`. Start this one first, because \
          empty nodes that start before it may create an empty cluster. With the options of etcd, \
          --initial-cluster-state existing prevents that.",
+        "If the `remex serve` command of another node lists no members, add --join with the \
+         address of this node. Otherwise, that node creates a second cluster.",
         &format!("If this node has no command yet: remex serve{name} --data-dir {data_dir}"),
         "To add a new node to that one: remex serve --join ADDR",
     ] {

@@ -61,10 +61,18 @@ fn slow_lookups_only_delay_and_failed_ones_are_named() {
         run(format!("cluster recover --yes --data-dir {}", nodes[0].data_directory().display()));
     assert!(refused.code == Some(9) && refused.stderr.contains("name server"), "{refused:?}");
     nodes.iter_mut().for_each(|node| node.start().unwrap());
-    let doctor = || run(format!("doctor -e {}", nodes[0].address())).stdout;
+    let first_address = nodes[0].address().to_string();
+    let doctor = || run(format!("doctor -e {first_address}")).stdout;
     wait::until("finding about the lookup", || doctor().contains("host.test cannot be resolved"));
     assert!(!doctor().contains("cluster recover"));
 
     fs::write(&hosts, format!("{} host.test\n", addresses[0].0.ip())).unwrap();
     nodes.iter_mut().for_each(|node| node.wait_ready().unwrap());
+
+    // Only the restarted node lacks the address, because the other one keeps using its last lookup.
+    wait::until("end of the finding", || !doctor().contains("DNS lookup"));
+    nodes[1].kill().unwrap();
+    fs::write(&hosts, "").unwrap();
+    nodes[1].start().unwrap();
+    wait::until("finding about n2", || doctor().contains("n2 runs, but"));
 }

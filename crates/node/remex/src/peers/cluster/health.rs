@@ -189,10 +189,12 @@ impl Cluster {
     fn unresolved(&self, peer: &Peer) -> Option<Obstacle> {
         let (local, name) = (&self.local_member.name, self.name(peer.id));
         let own_address = &self.local_member.peer_address;
+        let has_not_connected =
+            self.since_contact(peer).is_none() || peer.is_silent_since_restart();
         let detail = if !peer.accepts_messages() {
             let error = dns::find_problem(&peer.info().member.peer_address)?;
             format!("{local} cannot connect to {name}: {error}")
-        } else if self.since_contact(peer).is_none() && dns::is_name(own_address) {
+        } else if has_not_connected && dns::is_name(own_address) {
             // The peer cannot report its own lookup, because it needs the missing connection for that.
             format!(
                 "{name} runs, but has not connected to {local} at {own_address}: its DNS lookup \

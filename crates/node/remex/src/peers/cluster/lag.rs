@@ -4,6 +4,7 @@
 //!
 //! - A member begins to lag once it needs a snapshot, or has acknowledged none of its missing entries for [`STUCK`] (3 s).
 //!   A member with a slow disk still acknowledges entries, and one with a narrow link reports their parts, so neither lags.
+//! - It also begins to lag if it is too slow for the load: it has lacked an entry of the majority for [`DELAY_MAX`] (10 s).
 //! - A member that lags catches up in *rounds* (Raft thesis §4.2.1). In each round, it must receive the entries that the leader
 //!   had when the round began. It has caught up once a round takes less than [`STUCK`], or it has all entries.
 
@@ -18,6 +19,9 @@ use crate::config::timeouts::STUCK;
 /// The time between two updates counts at most this long. After a longer pause of the leader, acknowledgements may
 /// wait in its sockets, and the members are not to blame.
 const STEP_MAX: Duration = Duration::from_millis(250);
+
+/// A member with this delay cannot respond to its clients in time, or replace a failed voter without a long pause.
+const DELAY_MAX: Duration = Duration::from_secs(10);
 
 /// What the leader has observed since its election.
 #[derive(Debug, Default)]
@@ -35,6 +39,9 @@ struct Lag {
     received_bytes: u64,
     /// Time for which the member has lacked entries without acknowledging one.
     stalled: Duration,
+    /// An entry that the majority has, and the time for which the member has lacked it since.
+    awaited: Index,
+    delay: Duration,
     /// Set while the member lags.
     round: Option<Round>,
 }
@@ -62,10 +69,12 @@ impl Lags {
         self.updated_at = Some(now);
         // This forgets removed members, and all members once this node no longer leads.
         self.members.retain(|id, _| progress.iter().any(|member| member.id == *id));
+        let of_majority = last_of_majority(progress);
         let mut has_changed = false;
         for member in progress {
             let lag = self.members.entry(member.id).or_default();
             let was_lagging = lag.round.is_some();
+            lag.measure_delay(member.matched, of_majority, step);
             lag.update(member, last, step);
             let is_lagging = lag.round.is_some();
             has_changed |= is_lagging != was_lagging;
@@ -74,7 +83,25 @@ impl Lags {
     }
 }
 
+/// Returns the last entry that a majority of the voters has.
+fn last_of_majority(progress: &[Progress]) -> Index {
+    let voters = progress.iter().filter(|member| member.role.is_voter());
+    let mut matched: Vec<Index> = voters.map(|member| member.matched).collect();
+    matched.sort_unstable();
+    matched.iter().rev().nth(matched.len() / 2).copied().unwrap_or_default()
+}
+
 impl Lag {
+    /// Compares with the majority, so that a load that delays all followers does not look like a lost quorum.
+    fn measure_delay(&mut self, matched: Index, of_majority: Index, step: Duration) {
+        if matched >= self.awaited {
+            self.awaited = of_majority;
+            self.delay = Duration::ZERO;
+        } else {
+            self.delay += step;
+        }
+    }
+
     /// `last` is the last entry of the leader, and `step` the time since the previous update.
     fn update(&mut self, member: &Progress, last: Index, step: Duration) {
         let has_advanced =
@@ -104,7 +131,7 @@ impl Lag {
                 return Some(Round { goal: last, elapsed: Duration::ZERO });
             }
         }
-        if member.needs_snapshot || self.stalled >= STUCK {
+        if member.needs_snapshot || self.stalled >= STUCK || self.delay >= DELAY_MAX {
             // The member lacked its entries before the first round, so that round starts at `STUCK` and never counts as short.
             return Some(Round { goal: last, elapsed: STUCK });
         }
@@ -145,6 +172,29 @@ mod tests {
         assert_eq!(changes(200, |_| (7, 7)), [0; 0]);
         // Each sync takes 2 s, and stores the entries that had arrived before it.
         assert_eq!(changes(200, |step| (step / 20 * 20_000, (step + 20) * 1000)), [0; 0]);
+    }
+
+    #[test]
+    fn member_lags_if_it_is_steadily_slower_than_the_majority() {
+        for (speeds, lags_at_end) in [([3, 3, 1], true), ([3, 1, 1], false), ([3, 3, 3], false)] {
+            let mut lags = Lags::default();
+            let start = Instant::now();
+            for step in 0..400 {
+                let member = |(id, speed): (u64, u64)| Progress {
+                    id: NodeId(id),
+                    role: VotingRole::Voter,
+                    matched: Index(speed * step),
+                    active: true,
+                    needs_snapshot: false,
+                    is_up_to_date: false,
+                    received_bytes: 0,
+                    has_stalled_link: false,
+                };
+                let progress: Vec<Progress> = (1..).zip(speeds).map(member).collect();
+                lags.update(&progress, Index(3 * step), start + Duration::from_millis(100 * step));
+            }
+            assert_eq!(lags.is_lagging(NodeId(3)), lags_at_end, "{speeds:?}");
+        }
     }
 
     #[test]

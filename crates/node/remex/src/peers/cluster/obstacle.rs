@@ -119,9 +119,11 @@ impl Cause {
             Self::NoSpace | Self::NoSpaceForSnapshot => format!("free disk space on {name}"),
             Self::NeedsSnapshot => format!("wait until {name} has installed the snapshot"),
             Self::LinkStalled => {
-                format!("check the network of {name} for lost large packets, as with a wrong MTU")
+                format!(
+                    "check the link between {name} and the leader for lost large packets, as with a wrong MTU"
+                )
             }
-            Self::Lagging => format!("wait for {name}, or check its disk and its log"),
+            Self::Lagging => format!("wait for {name}, or check its disk, its network and its log"),
         }
     }
 }

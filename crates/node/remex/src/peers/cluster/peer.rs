@@ -228,6 +228,13 @@ impl Peer {
         self.connection(Direction::Outbound).is_some()
     }
 
+    /// Returns whether this node has connected to a new process of the peer, which has sent no status message yet.
+    pub(super) fn is_silent_since_restart(&self) -> bool {
+        let Some(received) = self.received_vitals() else { return false };
+        let outbound = self.connection(Direction::Outbound).clone();
+        outbound.is_some_and(|connection| received.run_id != Some(connection.run_id))
+    }
+
     pub(super) fn refusal(&self) -> Option<Obstacle> {
         lock(&self.refusal).clone()
     }

@@ -134,9 +134,11 @@ impl SnapshotFetcher {
                     inbox.push(Input::SnapshotFetched { index });
                 }
                 Err(error) => {
-                    // Another source replaces the leader only if the leader has no snapshot, for example for lack of disk space.
-                    // After other errors, the download from the leader can continue where it has stopped.
-                    if source.id != request.leader || error.kind() == NO_SNAPSHOT {
+                    // Another source replaces the leader only if the leader cannot deliver. After other errors, the download
+                    // from the leader can continue where it has stopped.
+                    let is_alive =
+                        cluster.peers().get(&source.id).is_some_and(|peer| cluster.is_alive(peer));
+                    if source.id != request.leader || cannot_deliver(error.kind(), is_alive) {
                         failed_source = Some(source.id);
                     }
                     let reason = format!("{name}: {error}");
@@ -148,6 +150,12 @@ impl SnapshotFetcher {
             }
         }
     }
+}
+
+/// Returns whether another attempt with the same member would probably fail too.
+fn cannot_deliver(error: io::ErrorKind, is_alive: bool) -> bool {
+    // If short messages arrive while the snapshot does not, the network may drop large packets.
+    error == NO_SNAPSHOT || (error == io::ErrorKind::TimedOut && is_alive)
 }
 
 /// Returns the leader, or after a failure the next connected member. Returns `None` if the leader is not a known peer.

@@ -61,6 +61,11 @@ pub enum Event {
         /// The peer.
         peer: NodeId,
     },
+    /// More bytes of a long message have arrived, which is still incomplete.
+    PartArrived {
+        /// The sender.
+        from: NodeId,
+    },
     /// Changes the membership. Only the leader can do this. The response is
     /// [`Effect::ChangeRefused`], or an applied membership entry with this `sequence`. If the
     /// leadership ends first, there may be no response.

@@ -68,6 +68,8 @@ pub enum Input<S: Storage, R> {
     },
     /// The process of a peer has exited: its address refuses connections.
     PeerExited(NodeId),
+    /// More bytes of a long message of this peer have arrived.
+    PartArrived(NodeId),
     /// The result of a job that writes, reads or trims the Raft log ([`crate::Job::Log`]).
     LogDone(LogDone<S::Disk>),
     /// The result of another job on the disk, for example writing changes to the engine

@@ -257,6 +257,7 @@ impl<S: Storage, R> Replica<S, R> {
             }
             Input::Message { from, message } => self.events.push(Event::Message { from, message }),
             Input::PeerExited(peer) => self.events.push(Event::PeerExited { peer }),
+            Input::PartArrived(from) => self.events.push(Event::PartArrived { from }),
             Input::LogDone(done) => self.log_done(done, host),
             Input::StorageDone(done) => self.storage_done(done, host),
             Input::Flush => self.maintenance.flush_is_wanted = true,

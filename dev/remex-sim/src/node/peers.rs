@@ -134,25 +134,31 @@ impl Process {
 
     /// Sends bytes to a peer.
     pub(super) fn transmit(&self, to: NodeId, mut lane: Lane, bytes: Bytes, env: &mut Environment) {
-        if env.bug == Some(PlantedBug::HeartbeatsBehindEntries) {
+        let has_one_lane = env.bug == Some(PlantedBug::HeartbeatsBehindEntries);
+        if has_one_lane {
             lane = Lane::Data;
         }
         let (sender, receiver, run) = (self.id, to, self.run);
         let (from, to) = (self.machine, env.node_ids.machine(to));
         env.trace.record([1, from as u64, to as u64]);
         env.trace.record_bytes(&bytes);
+        let length = bytes.len() as u64;
         let packet = Packet { from, to, sender, receiver, run, number: 0, lane, bytes };
         let Some(passage_us) = env.network.occupy(env.now_us, &packet) else {
             return env.send(packet);
         };
+        env.queue.push(passage_us.end, SimEvent::Send(packet));
+        // Only a separate data lane reports its progress.
+        if has_one_lane {
+            return;
+        }
         let duration_us = passage_us.end - passage_us.start;
         for elapsed_us in (0..duration_us).step_by(PROGRESS_US).skip(1) {
-            let bytes = packet.bytes.len() as u64 * elapsed_us / duration_us;
+            let bytes = length * elapsed_us / duration_us;
             env.queue.push(
                 passage_us.start + elapsed_us,
                 SimEvent::PartArrived { node: to, sender, bytes },
             );
         }
-        env.queue.push(passage_us.end, SimEvent::Send(packet));
     }
 }

@@ -9,9 +9,10 @@ use std::time::Duration;
 
 use remex_consensus::Message;
 use remex_model::NodeId;
+use remex_replica::Input;
 
 use super::Simulation;
-use crate::node::TICK_US;
+use crate::node::{NodeEvent, TICK_US};
 use crate::violation::CheckResult;
 
 const PASSAGE_TIMEOUTS: u64 = 5;
@@ -78,12 +79,14 @@ impl Simulation {
         self.probe_nodes(Some(leader), CUT_OFF_TIMEOUTS * self.election_timeout_us(), (1, 0));
     }
 
-    /// Lets a node report the part of a message to its sender. The driver reads the sockets, so it must be running.
+    /// Lets a node report the part of a message to its sender and its replica. The driver reads the sockets, so it must be running.
     pub(super) fn report_part(&mut self, node: usize, sender: NodeId, bytes: u64) {
         if let Some(running) = self.nodes[node].running()
             && !running.hangs(self.env.now_us)
         {
             running.process.send_directly(sender, &Message::Receiving { bytes }, &mut self.env);
+            let arrived = NodeEvent::Input(Box::new(Input::PartArrived(sender)));
+            running.process.schedule(0, arrived, &mut self.env);
         }
     }
 

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | The leader waits for its disk, and sends [`Message::Busy`]. | The followers start no election for a limited time. |
 //! | The followers wait for their disks. | The leader stays. |
-//! | A long message is still arriving ([`Message::Receiving`]). | The leader stays. |
+//! | A long message is still arriving ([`Message::Receiving`]). | The leader stays, even if its heartbeats are late. |
 //! | The log of the leader syncs nothing, while that of a voter does. | The leader hands over to this voter. |
 //! | Heartbeats reach a quorum, but entries do not ([`crate::links`]). | The leader resigns. |
 //!
@@ -49,14 +49,25 @@ impl Core {
             return;
         }
         if self.is_leader() {
-            if let Some(progress) = self.raft.raft.mut_prs().get_mut(from.get()) {
-                // The Raft library ends the leadership unless a quorum has this flag in each election timeout.
-                progress.recent_active = true;
-            }
+            self.count_for_quorum(from);
             return;
         }
         let ticks_max = self.timeouts_to_ticks(self.config.hung_disk_timeouts);
         if self.follows(from) && self.slowness.leader_silent_ticks < ticks_max {
+            self.raft.raft.election_elapsed = 0;
+        }
+    }
+
+    /// The Raft library ends the leadership unless a quorum is counted in each election timeout.
+    fn count_for_quorum(&mut self, member: NodeId) {
+        if let Some(progress) = self.raft.raft.mut_prs().get_mut(member.get()) {
+            progress.recent_active = true;
+        }
+    }
+
+    /// Takes the bytes of the leader as a sign of life. In the queue of a router, its heartbeats wait behind them.
+    pub(super) fn handle_part(&mut self, from: NodeId) {
+        if self.follows(from) {
             self.raft.raft.election_elapsed = 0;
         }
     }
@@ -67,6 +78,7 @@ impl Core {
             self.slowness.forwards_until = self.now + self.timeouts_to_ticks(1);
         } else if let Some(link) = self.link_to(from) {
             link.record_part(bytes);
+            self.count_for_quorum(from);
         }
     }
 

@@ -45,6 +45,7 @@ impl Core {
             Event::Persisted { number } => self.handle_persisted(number, effects),
             Event::Fetched { fetch, entries } => self.handle_fetched(fetch, &entries),
             Event::PeerExited { peer } => self.handle_peer_exit(peer),
+            Event::PartArrived { from } => self.handle_part(from),
             Event::Change { sequence, changes, force } => {
                 if let Err(refusal) = self.handle_change(sequence, &changes, force) {
                     effects.push(Effect::ChangeRefused { sequence, refusal });

@@ -61,6 +61,24 @@ fn busy_leader_stays_for_a_limited_time() {
 }
 
 #[test]
+fn leader_stays_while_its_heartbeats_wait_behind_arriving_bytes() {
+    let (mut cluster, leader, followers) = start();
+    cluster.tick(2);
+    cluster.disconnected = [NodeId(leader)].into_iter().collect();
+    for bytes in 1..200 {
+        for follower in followers {
+            cluster.handle(follower, Event::PartArrived { from: NodeId(leader) });
+            cluster.receive(leader, follower, Message::Receiving { bytes });
+        }
+        cluster.tick(1);
+    }
+    assert_eq!(cluster.leaders.len(), 1);
+    assert!(cluster.node(leader).core.is_leader());
+    cluster.tick(60);
+    assert_eq!(cluster.leaders.len(), 2);
+}
+
+#[test]
 fn time_in_which_all_members_are_busy_does_not_count() {
     let (mut cluster, leader, followers) = start();
     for follower in followers {

@@ -53,13 +53,14 @@ async fn receive_messages(
     tokio::pin!(close_signal);
     let mut progress_at = Instant::now();
     loop {
-        let inputs = match take_frames(&mut connection) {
+        let mut inputs = match take_frames(&mut connection) {
             Ok(inputs) => inputs,
             Err(reason) => return reason,
         };
         if inputs.is_empty() {
-            report_progress(&connection, &mut progress_at);
-        } else {
+            inputs.extend(report_progress(&connection, progress_at));
+        }
+        if !inputs.is_empty() {
             progress_at = Instant::now();
             tokio::select! {
                 () = &mut close_signal => return CLOSED.to_owned(),
@@ -84,14 +85,15 @@ async fn receive_messages(
 }
 
 /// Reports the incomplete message in the buffer to its sender, which could otherwise take a narrow link for a stalled one.
-/// `progress_at` is the time of the last complete message or report.
-fn report_progress(connection: &PeerConnection, progress_at: &mut Instant) {
+/// `progress_at` is the time of the last complete message or report. Returns the report for the own driver.
+fn report_progress(connection: &PeerConnection, progress_at: Instant) -> Option<Input> {
     let is_data_lane = matches!(connection.direction, Direction::InboundData);
     let bytes = connection.buffer.len() as u64;
-    if is_data_lane && bytes > 0 && progress_at.elapsed() >= PROGRESS_INTERVAL {
-        connection.peer.send(&Message::Receiving { bytes });
-        *progress_at = Instant::now();
+    if !is_data_lane || bytes == 0 || progress_at.elapsed() < PROGRESS_INTERVAL {
+        return None;
     }
+    connection.peer.send(&Message::Receiving { bytes });
+    Some(Input::PartArrived(connection.peer.id))
 }
 
 const CLOSED: &str = "this node closed the connection";

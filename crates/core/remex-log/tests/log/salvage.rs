@@ -12,24 +12,27 @@ fn entry(index: u64) -> LogEntry {
 
 /// Returns a segment with the entries 1 to 4, each in the block of its number, and the mark that they are synced.
 fn segment() -> Vec<u8> {
-    let folder = tempfile::tempdir().unwrap();
+    let folder = tempfile::tempdir().expect("a temporary folder");
     let options =
         Options { segment_bytes: 32 << 10, ..Options::new(Owner { cluster: 1, node: 2 }, 3) };
-    let (mut log, _) = Log::open(FileDisk::open(folder.path()).unwrap(), options).unwrap();
+    let (mut log, _) = Log::open(FileDisk::open(folder.path()).expect("the folder opens"), options)
+        .expect("a new log opens");
     for index in 1..=4 {
-        log.append(None, &[entry(index)]).unwrap();
-        log.sync().unwrap();
+        log.append(None, &[entry(index)]).expect("the entry is appended");
+        log.sync().expect("the log syncs");
     }
-    log.mark_synced().unwrap();
-    fs::read(folder.path().join("0000000000000001.log")).unwrap()
+    log.mark_synced().expect("the mark is written");
+    fs::read(folder.path().join("0000000000000001.log")).expect("the segment exists")
 }
 
 /// Returns the readable indexes, and whether the end is lost.
 fn salvage(segment: &[u8]) -> (Vec<u64>, bool) {
-    let folder = tempfile::tempdir().unwrap();
-    fs::write(folder.path().join("0000000000000001.log"), segment).unwrap();
-    let log = SalvagedLog::open(&FileDisk::read_only(folder.path()).unwrap()).unwrap();
-    let entries: Vec<LogEntry> = log.read_after(0).flat_map(Result::unwrap).collect();
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    fs::write(folder.path().join("0000000000000001.log"), segment).expect("the segment is written");
+    let log = SalvagedLog::open(&FileDisk::read_only(folder.path()).expect("the folder opens"))
+        .expect("a damaged log opens");
+    let entries: Vec<LogEntry> =
+        log.read_after(0).flat_map(|entries| entries.expect("the file is readable")).collect();
     assert!(entries.iter().all(|read| *read == entry(read.index)));
     (entries.iter().map(|read| read.index).collect(), log.is_end_lost())
 }

@@ -23,7 +23,7 @@ async fn without_first_disk() -> Cluster {
     for name in TRIO {
         cluster.stop(name).await;
     }
-    std::fs::remove_dir_all(cluster.directory("n1")).unwrap();
+    std::fs::remove_dir_all(cluster.directory("n1")).expect("the data of n1 is deleted");
     cluster
 }
 

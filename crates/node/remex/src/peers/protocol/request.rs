@@ -265,23 +265,7 @@ impl PeerRequest {
             5 => Self::Invite { cluster: cluster(&mut decoder)? },
             kind @ (6 | 7 | 12 | 15 | 17) => {
                 let ttl_ms = decoder.u64("time left")?;
-                let request = match kind {
-                    6 => LeaderRequest::ChangeMembership {
-                        force: decoder.bool("force")?,
-                        action: decode_action(&mut decoder)?,
-                    },
-                    15 => LeaderRequest::Move {
-                        id: NodeId(decoder.u64("moved member")?),
-                        address: decoder.text("address")?,
-                    },
-                    17 => LeaderRequest::PromoteIfReady(NodeId(decoder.u64("learner")?)),
-                    7 => LeaderRequest::TransferLeadership {
-                        to: decode_optional(&mut decoder, "to")?,
-                    },
-                    _ => {
-                        LeaderRequest::RaiseVersion(ClusterVersion(decoder.u32("cluster version")?))
-                    }
-                };
+                let request = decode_leader_request(kind, &mut decoder)?;
                 Self::Lead { request, ttl_ms }
             }
             18 => Self::Adopt,
@@ -317,6 +301,22 @@ impl PeerRequest {
         decoder.finish()?;
         Ok(request)
     }
+}
+
+fn decode_leader_request(kind: u8, decoder: &mut Decoder) -> Result<LeaderRequest, DecodeError> {
+    Ok(match kind {
+        6 => LeaderRequest::ChangeMembership {
+            force: decoder.bool("force")?,
+            action: decode_action(decoder)?,
+        },
+        15 => LeaderRequest::Move {
+            id: NodeId(decoder.u64("moved member")?),
+            address: decoder.text("address")?,
+        },
+        17 => LeaderRequest::PromoteIfReady(NodeId(decoder.u64("learner")?)),
+        7 => LeaderRequest::TransferLeadership { to: decode_optional(decoder, "to")? },
+        _ => LeaderRequest::RaiseVersion(ClusterVersion(decoder.u32("cluster version")?)),
+    })
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "it shows its progress and results")]
 
 mod chart;
+mod cheap;
 mod cluster;
 mod failover;
 mod grpc;
@@ -55,7 +56,7 @@ const SCRATCH: &str = "target/comparison";
 
 type Part = (&'static str, fn(&mut Run));
 
-const PARTS: [Part; 12] = [
+const PARTS: [Part; 13] = [
     ("sustained-large", sustained::large_values),
     ("sustained-small", sustained::small_values),
     ("heartbeats", heartbeats::measure),
@@ -68,6 +69,7 @@ const PARTS: [Part; 12] = [
     ("kubernetes", kubernetes::idle::measure),
     ("kubernetes-objects", kubernetes::objects::measure),
     ("failover", failover::measure),
+    ("cheap-machines", cheap::measure),
 ];
 
 /// Also accepts the names of subjects that have no part of their own.

@@ -123,11 +123,15 @@ impl Run {
         }
     }
 
+    pub(crate) fn program(&self, store: Store) -> anyhow::Result<PathBuf> {
+        match store {
+            Store::Remex => Ok(self.remex.clone()),
+            Store::Etcd => self.etcd.clone().context("the run has no etcd"),
+        }
+    }
+
     pub(crate) fn start(&self, store: Store, disk: Option<&SlowDisk>) -> anyhow::Result<Cluster> {
-        let program = match store {
-            Store::Remex => self.remex.clone(),
-            Store::Etcd => self.etcd.clone().context("the run has no etcd")?,
-        };
+        let program = self.program(store)?;
         // The disk must first finish the removal of the last cluster.
         sync_file_system(self.directory.path())?;
         Cluster::start(store, program, disk.cloned(), self.directory.path())

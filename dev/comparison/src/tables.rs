@@ -82,8 +82,21 @@ const FAILURES: [Row; 3] = [
     ("restart", "restart with 1,000,000 keys"),
 ];
 
+const CHEAP_MACHINES: [Row; 10] = [
+    ("start.seconds", "cold start of all members, s"),
+    ("cold.p99", "p99 latency in the 30 s after it, ms"),
+    ("steady.p50", "steady median latency, ms"),
+    ("steady.p99", "**steady p99 latency, ms**"),
+    ("backup.seconds", "backup from the leader, s"),
+    ("backup.p99", "p99 latency during the backup, ms"),
+    ("return.seconds", "time until a member serves after a minute's absence, s"),
+    ("return.p99", "p99 latency during its return, ms"),
+    ("elections", "elections"),
+    ("errors", "failed requests"),
+];
+
 /// Returns the name and the text of each generated block of the page.
-pub(crate) fn blocks(results: &Results) -> [(&'static str, String); 11] {
+pub(crate) fn blocks(results: &Results) -> [(&'static str, String); 12] {
     let long_load = |part, title, rows: &[Row]| {
         (part, figures(results, title, &format!("{part}."), rows) + &notes(results, &[part]))
     };
@@ -103,6 +116,7 @@ pub(crate) fn blocks(results: &Results) -> [(&'static str, String); 11] {
         ("renewals", figures(results, "one client, one lease", "renewals.", &RENEWALS)),
         ("footprint", figures(results, "one node", "", &FOOTPRINT)),
         ("failures", figures(results, "time without writes, ms", "", &FAILURES)),
+        long_load("cheap-machines", "300 puts due per second", &CHEAP_MACHINES),
     ]
 }
 

@@ -71,12 +71,3 @@ fn request(file: &File, offset: u64, bytes: u32) -> bool {
 fn request(_: &File, _: u64, _: u32) -> bool {
     true
 }
-
-/// Starts to read a part of a file into the page cache. Errors are left to the read itself.
-#[cfg(target_os = "linux")]
-pub(super) fn will_need(file: &File, offset: u64, bytes: u64) {
-    rustix::fs::fadvise(file, offset, bytes.try_into().ok(), rustix::fs::Advice::WillNeed).ok();
-}
-
-#[cfg(not(target_os = "linux"))]
-pub(super) fn will_need(_: &File, _: u64, _: u64) {}

@@ -5,11 +5,13 @@
 //!
 //! Every pause is short, and none waits for another thread. So pacing cannot stop any work.
 
+mod advice;
 mod paced_file;
 mod paced_reader;
 mod pacer;
 mod steps;
 
+pub(crate) use self::advice::will_need;
 pub use self::paced_file::PacedFile;
 pub use self::paced_reader::PacedReader;
 pub use self::pacer::Pacer;

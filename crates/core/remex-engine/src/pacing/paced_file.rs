@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::sync::Arc;
 
-use super::paced_reader::disable_read_ahead;
+use super::advice::disable_read_ahead;
 use super::pacer::Pacer;
 use super::steps::Steps;
 

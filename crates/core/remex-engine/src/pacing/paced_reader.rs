@@ -1,12 +1,13 @@
 //! [`PacedReader`]: a large file that is read in the background.
 
 use std::fs::File;
-use std::io::{self, BufReader, Read};
+use std::io::{self, BufRead, BufReader, Read};
 use std::sync::Arc;
 
+use super::advice::disable_read_ahead;
 use super::pacer::{Pacer, SMALL_PIECE_BYTES};
 
-/// Reads a file in small pieces, with a pause before each one if the foreground needs it.
+/// Reads a file in small pieces, with pauses between them if the foreground needs it.
 #[derive(Debug)]
 pub struct PacedReader {
     pieces: BufReader<File>,
@@ -25,19 +26,9 @@ impl PacedReader {
 impl Read for PacedReader {
     fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
         if self.pieces.buffer().is_empty() {
-            self.pacer.pause();
+            self.pacer.read_piece(|| self.pieces.fill_buf().map(drop))?;
         }
         let bytes = out.len().min(self.pieces.capacity());
         self.pieces.read(&mut out[..bytes])
     }
 }
-
-/// Linux reads several megabytes ahead of a sequential reader, and the foreground would wait behind all of them.
-#[cfg(target_os = "linux")]
-pub(super) fn disable_read_ahead(file: &File) {
-    // This is only advice, so the file is usable after an error.
-    rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::Random).ok();
-}
-
-#[cfg(not(target_os = "linux"))]
-pub(super) fn disable_read_ahead(_: &File) {}

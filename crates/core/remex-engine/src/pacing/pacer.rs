@@ -27,6 +27,10 @@ const PAUSE_MAX: Duration = Duration::from_millis(100);
 /// From this delay on, all threads also keep a distance between their pieces. Otherwise they would end their pauses together.
 const LONG_DELAY: Duration = Duration::from_millis(10);
 
+/// See [`Pacer::yield_to_others`].
+/// A piece that is read faster comes from the page cache, or from a disk that has nothing else to do.
+const CACHED_READ_MAX: Duration = Duration::from_micros(500);
+
 const YIELDED_TURNS: u32 = 8;
 
 /// Each byte in the log causes work for flushes and merges. The pauses leave time for this many bytes of it.
@@ -95,6 +99,16 @@ impl Pacer {
         }
         let until_turn = self.load().take_turn(Instant::now());
         std::thread::sleep(until_turn);
+    }
+
+    /// Reads a piece, and pauses only if it has occupied the disk.
+    pub(crate) fn read_piece<T>(&self, read: impl FnOnce() -> T) -> T {
+        let begun = Instant::now();
+        let result = read();
+        if begun.elapsed() > CACHED_READ_MAX {
+            self.pause();
+        }
+        result
     }
 
     /// Lets other background work go first while the disk is scarce. This is for work that no write will ever wait for.

@@ -23,7 +23,7 @@ use super::extent::{Extent, decode_extents, encode_extents};
 use super::format::{decode_frame, encode_frame, is_intact};
 use crate::lsm::key_index::Indexing;
 use crate::lsm::library::Slice;
-use crate::lsm::read_ahead::will_need;
+use crate::pacing::will_need;
 use crate::{HeadLength, ValueHead};
 
 /// Blocks are small, because a listing after random overwrites needs another one for each key.

@@ -4,11 +4,11 @@
 //! the operations of a cheap disk.
 
 use std::collections::BTreeSet;
+use std::os::unix::fs::FileExt;
 
 use super::file::ValueFile;
 use crate::lsm::block_rows::READ_BYTES_MAX;
-use crate::lsm::read_ahead::will_need;
-use crate::pacing::SMALL_PIECE_BYTES;
+use crate::pacing::{SMALL_PIECE_BYTES, will_need};
 use crate::{EngineError, Pacer};
 
 /// Earlier pieces may have left the page cache.
@@ -37,8 +37,12 @@ impl Pieces {
         for piece in offset / SMALL_PIECE_BYTES..end.div_ceil(SMALL_PIECE_BYTES) {
             let start = piece * SMALL_PIECE_BYTES;
             if self.requested.insert((file.entry.id, start)) {
-                pacer.pause();
-                will_need(&*file.open()?, start, SMALL_PIECE_BYTES);
+                let opened = file.open()?;
+                pacer.read_piece(|| {
+                    will_need(&opened, start, SMALL_PIECE_BYTES);
+                    // This waits for the piece. The read of the frame reports an error.
+                    opened.read_at(&mut [0], start + SMALL_PIECE_BYTES - 1).ok();
+                });
             }
         }
         Ok(())

@@ -104,7 +104,7 @@ mod tests {
         let mut latencies = Latencies::default();
         let mut now = Instant::now();
         let mut congestions_after = |pattern_ms: &[u64]| {
-            for took_ms in pattern_ms.repeat(1000) {
+            for took_ms in pattern_ms.repeat(2000) {
                 now += WINDOW / 5;
                 latencies.record(now, Duration::from_millis(took_ms));
             }

@@ -71,6 +71,15 @@ impl PeerMarks {
         fs::rename(new, path)
     }
 
+    /// The only voter calls this before its first write. Without the file, its next start could take damage in the last
+    /// entries for an incomplete write.
+    pub(crate) fn create_if_missing(directory: &Directory, membership: Arc<Membership>) {
+        if Self::read(directory).membership.is_empty() {
+            // `PeerMarksFile` repeats a failed write, and reports it.
+            Self { membership, ..Self::default() }.write(directory).ok();
+        }
+    }
+
     /// Deletes the file `members` when the node joins a cluster. The log positions in it belong to an earlier
     /// cluster. Other members would believe that this node has lost log entries.
     pub(crate) fn forget(directory: &Directory) -> io::Result<()> {

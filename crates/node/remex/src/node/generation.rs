@@ -29,6 +29,7 @@ use crate::membership::local::RunningReplica;
 use crate::peers::cluster::Cluster;
 use crate::peers::connections;
 use crate::replica::background::BackgroundThreads;
+use crate::replica::committed::is_only_voter;
 use crate::replica::compactor::Compactor;
 use crate::replica::driver::{BusySignal, Driver, LogRunner, OutputHandler};
 use crate::replica::forward_timeout::ForwardTimeout;
@@ -99,6 +100,10 @@ impl Generation {
         local.identity.record_log()?;
         if parts.installed {
             measurements.snapshots_installed.add();
+        }
+        let membership = read(&parts.state).membership();
+        if is_only_voter(&membership, member.id) {
+            PeerMarks::create_if_missing(directory, membership);
         }
         let PeerMarks { mut marks, .. } = PeerMarks::read(directory);
         marks.delete_after(parts.position);

@@ -64,7 +64,8 @@ fn little_space(node: &NodeContext, disk: &TestedDisk, name: &str) -> Option<Fin
     if !capacity.is_nearly_full() {
         return None;
     }
-    let is_full = node.status.read(|values| values.disk.full);
+    let usage = node.status.read(|values| values.disk);
+    let is_full = usage.full;
     let (code, state, effect) = match is_full {
         true => ("disk_full", "full", "The node may refuse puts."),
         false => ("disk_nearly_full", "nearly full", "On a full disk, the node refuses puts."),
@@ -77,11 +78,12 @@ fn little_space(node: &NodeContext, disk: &TestedDisk, name: &str) -> Option<Fin
         ),
     };
     let detail = format!(
-        "{} of {} are free on the disk of its {}. {effect} Delete keys or other files, or enlarge \
-         the disk. On the machine of {name}, {step}:",
+        "{} of {} are free on the disk of its {}. {effect} Free space, or enlarge the disk. Deleting \
+         keys can free only a part of the {} that the node uses. On the machine of {name}, {step}:",
         size::format(capacity.free_bytes),
         size::format(capacity.total_bytes),
         disk.part,
+        size::format(usage.used_bytes),
     );
     let title = format!("The disk of {name} is {state}");
     Some(critical_if(is_full, Check::DiskSpace.finding(code, Some(name), title, detail, fix)))

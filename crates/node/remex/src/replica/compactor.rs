@@ -140,9 +140,15 @@ impl Compactor {
     fn free_space(&mut self) -> Result<bool, EngineError> {
         let for_snapshot = self.status.read(|values| values.snapshot_needs_space);
         if for_snapshot || self.disk().is_some_and(Capacity::is_short_of_space) {
+            let was_freeing = self.status.read(|values| values.frees_space);
             self.status.update(|values| values.frees_space = true);
             let frees_more = self.clean_or_trim(for_snapshot)?;
-            self.status.update(|values| values.snapshot_needs_space &= frees_more);
+            self.status.update(|values| {
+                values.snapshot_needs_space &= frees_more;
+                if frees_more || was_freeing {
+                    values.freed_space_at = Some(Instant::now());
+                }
+            });
             return Ok(frees_more);
         }
         self.trimmer.end_shortage();

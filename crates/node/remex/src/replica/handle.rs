@@ -225,7 +225,11 @@ impl ReplicaHandle {
         let status = &self.cluster.status;
         let Space { disk, shortage, missing_bytes, .. } = status.read(|values| values.space);
         let free = format!("only {} bytes are free on this node's disk", disk.free_bytes);
-        let mut remedy = "delete keys, or free space on the disk";
+        // If other files have filled the disk, a user could delete all keys and gain nothing.
+        let mut remedy = match disk.used_bytes > missing_bytes {
+            true => "free space on the disk, or delete keys",
+            false => "free space on the disk, because deleting keys cannot free enough",
+        };
         let detail = if self.follows() && !disk.full {
             "the leader's disk is full: puts are refused".to_owned()
         } else {
@@ -361,8 +365,7 @@ impl ReplicaHandle {
             let now_ms = millis(self.started.elapsed());
             let earlier = since.compare_exchange(0, now_ms, Ordering::Relaxed, Ordering::Relaxed);
             let waited_ms = now_ms.saturating_sub(earlier.err().unwrap_or(now_ms));
-            let frees_space = status.read(|values| values.frees_space);
-            if waited_ms >= if frees_space { FREEING_WAIT_MS } else { SPACE_WAIT_MS } {
+            if waited_ms >= self.space_wait_ms() {
                 if !follows {
                     self.inbox.push(Input::PutRefused);
                 }
@@ -374,6 +377,15 @@ impl ReplicaHandle {
             }
             Box::pin(tokio::time::sleep(SPACE_PAUSE)).await;
         }
+    }
+
+    /// Returns how long puts may wait for disk space.
+    fn space_wait_ms(&self) -> u64 {
+        let (frees_space, freed_at) =
+            self.cluster.status.read(|values| (values.frees_space, values.freed_space_at));
+        // Puts get the freed space only with the next measurement of the disk, which can be a second away.
+        let has_just_freed = freed_at.is_some_and(|at| millis(at.elapsed()) < SPACE_WAIT_MS);
+        if frees_space || has_just_freed { FREEING_WAIT_MS } else { SPACE_WAIT_MS }
     }
 
     /// Returns the error for a failed read. If the state is damaged, also stops the replica, so that the node

@@ -62,8 +62,11 @@ async fn rewrite(replica: &ReplicaHandle) -> Result<(), Error> {
     // The copy must not fill the disk, because puts would be refused meanwhile.
     let bytes = replica.engine.disk_bytes();
     let no_space = || {
-        Error::new(ErrorCode::NoSpace, format!("the disk has no space for a copy of the {bytes} bytes of this node"))
-            .hint("free space on the disk, or delete keys; a node with a full disk drops its history by itself")
+        Error::new(
+            ErrorCode::NoSpace,
+            format!("the disk has no space for a copy of the {bytes} bytes of this node"),
+        )
+        .hint("free space on the disk, or delete keys")
     };
     if bytes > replica.cluster.status.available_bytes() {
         return Err(no_space());

@@ -48,6 +48,8 @@ pub(crate) struct StatusValues {
     pub(crate) space: Space,
     /// Whether the disk is short of space, and the compaction thread is freeing some.
     pub(crate) frees_space: bool,
+    /// When that thread last ended a step that may have freed space.
+    pub(crate) freed_space_at: Option<Instant>,
     /// Whether a snapshot for another member did not fit on the disk. The compaction thread frees space, and resets this.
     pub(crate) snapshot_needs_space: bool,
     pub(crate) incidents: Incidents,

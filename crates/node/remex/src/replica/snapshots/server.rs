@@ -9,7 +9,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
-use remex_engine::{Engine as _, LsmEngine, PacedFile};
+use remex_engine::{Engine as _, LsmEngine, PacedFile, Pacer};
 use remex_model::expendable::ExpendableKeys;
 use remex_model::{ClusterId, Index};
 use remex_replica::{
@@ -41,6 +41,9 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(120);
 const FULL_FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
 
 const FLUSH_PAUSE: Duration = Duration::from_millis(50);
+
+/// The creation of a snapshot yields to writes only for this time, because a client waits ten minutes for its first byte.
+const YIELDING_TIME: Duration = Duration::from_secs(180);
 
 /// Both sides have a timeout for each frame, so frames must be short enough for the narrowest link.
 const FRAME_BYTES: usize = 64 * 1024;
@@ -85,6 +88,8 @@ impl SnapshotFile {
 /// cancelled.
 struct LimitedFile<'a> {
     file: PacedFile,
+    pacer: &'a Pacer,
+    yields_until: Instant,
     bytes_left: u64,
     is_cancelled: &'a AtomicBool,
 }
@@ -96,6 +101,9 @@ impl Write for LimitedFile<'_> {
         }
         if data.len() as u64 > self.bytes_left {
             return Err(io::ErrorKind::StorageFull.into());
+        }
+        if Instant::now() >= self.yields_until {
+            self.pacer.hurry();
         }
         let written = self.file.write(data)?;
         self.bytes_left -= written as u64;
@@ -120,8 +128,11 @@ pub(crate) fn export_to(
     bytes_max: u64,
     is_cancelled: &AtomicBool,
 ) -> Result<(snapshot::Summary, u64, Sha256), snapshot::SnapshotError> {
-    let file = PacedFile::new(private::create_file(path)?, engine.pacer());
-    let hashing = HashingWriter::new(LimitedFile { file, bytes_left: bytes_max, is_cancelled });
+    let pacer = engine.pacer();
+    let file = PacedFile::new(private::create_file(path)?, pacer);
+    let yields_until = Instant::now() + YIELDING_TIME;
+    let limited = LimitedFile { file, pacer, yields_until, bytes_left: bytes_max, is_cancelled };
+    let hashing = HashingWriter::new(limited);
     let mut out = BufWriter::with_capacity(CHUNK_BYTES, hashing);
     let summary = snapshot::export_with(engine, cluster, expendable, &mut out)?;
     let hashing = out.into_inner().map_err(io::IntoInnerError::into_error)?;
@@ -431,6 +442,23 @@ async fn send_file(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn snapshot_stops_yielding_before_its_client_gives_up() {
+        let hurries = |time_left| {
+            let pacer = Arc::default();
+            let mut file = LimitedFile {
+                file: PacedFile::new(tempfile::tempfile().unwrap(), &pacer),
+                pacer: &pacer,
+                yields_until: Instant::now() + time_left,
+                bytes_left: 1,
+                is_cancelled: &AtomicBool::new(false),
+            };
+            file.write_all(b"a").unwrap();
+            pacer.is_hurried()
+        };
+        assert_eq!([YIELDING_TIME, Duration::ZERO].map(hurries), [false, true]);
+    }
 
     #[test]
     fn slow_flush_is_not_a_full_disk() {

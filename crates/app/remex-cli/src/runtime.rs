@@ -5,6 +5,7 @@ use std::{io, thread};
 
 use remex_input::resource::Exhausted;
 use remex_input::{memory, size};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -12,6 +13,9 @@ use crate::terminal::exit::{Exit, Failure};
 
 /// Log filters of users contain this name, so it does not follow the module.
 const LOG_TARGET: &str = "remex::commands";
+
+/// The standard streams and a runtime leave no descriptor for a connection below this limit, and tokio can panic there.
+const OPEN_FILES_MIN: u64 = 10;
 
 /// Runs a command until it returns or the user presses Ctrl-C.
 pub(crate) fn interruptible(
@@ -36,6 +40,9 @@ pub(crate) fn block_on(work: impl Future<Output = Result<(), Failure>>) -> Resul
 }
 
 pub(crate) fn build(builder: &mut Builder) -> Result<Runtime, Failure> {
+    if getrlimit(Resource::Nofile).current.is_some_and(|limit| limit < OPEN_FILES_MIN) {
+        return Err(no_thread(&rustix::io::Errno::MFILE.into()));
+    }
     let runtime = builder.build().map_err(|error| no_thread(&error))?;
     // At the file size limit, this signal would end the process without a message. With a handler, the write fails instead.
     // The handler stays installed after its receiver is dropped.
@@ -84,7 +91,6 @@ pub(crate) fn log_memory_limit() {
 
 /// Raises the limit for open files to the highest allowed value. The usual limit of 1,024 allows few connections.
 pub(crate) fn raise_open_files_limit() {
-    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
     let maximum = getrlimit(Resource::Nofile).maximum;
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
         tracing::debug!(target: LOG_TARGET, %error, "cannot raise the limit for open files");

@@ -164,10 +164,8 @@ fn leader_whose_disk_hangs_streams_the_next_leader() {
     events.sample(|sample| sample.members.len() == 3);
     let doctor = Doctor(format!("{} --token-file {}", Doctor::of(node).0, file.display()));
     let hangs = doctor.wait(&["disk_hangs", "no_margin"]).findings.remove(0);
-    assert!(
-        hangs.fix.starts_with(&format!("remex cluster remove {} -e ", node.name())),
-        "{hangs:?}"
-    );
+    assert!(hangs.detail.contains("Replace the member only if"), "{hangs:?}");
+    assert_eq!(hangs.fix, "sudo dmesg | tail -n 30");
     events.findings(&["disk_hangs", "no_margin"]);
     disks[first].resume();
     events.findings(&[]);

@@ -5,12 +5,12 @@ use std::net::TcpStream;
 
 use remex_client::Finding;
 use remex_model::{ClusterVersion, SupportedVersions};
-use remex_testkit::cluster::{Cluster, Node};
+use remex_testkit::cluster::{Cluster, Node, new_command};
 use remex_testkit::wait;
 
 use crate::cluster::doctor::{Doctor, run_fix};
 use crate::cluster::users::User;
-use crate::cluster::{expect_success, prepare, put, run, run_on, start, wait_for_settings};
+use crate::cluster::{binary, expect_success, prepare, put, run, run_on, start, wait_for_settings};
 
 fn is_refusing(node: &Node, cause: &str) -> bool {
     node.metric("remex_refusing", &format!("cause=\"{cause}\"")).unwrap() == Some(1.0)
@@ -130,6 +130,15 @@ fn full_table_of_erased_keys_is_visible_before_it_refuses_a_request() {
         }
     }
     wait::until("finding", || root.send("GET /v1/doctor").text().contains("forget_table_full"));
+}
+
+#[test]
+fn tiny_limit_for_open_files_is_named() {
+    for limit in 6..10 {
+        let script = format!("ulimit -n {limit}; exec \"$0\" get a -e 127.0.0.1:1");
+        let output = new_command("sh").args(["-c", &script]).arg(binary()).output().unwrap();
+        assert!(String::from_utf8_lossy(&output.stderr).contains("ulimit -n"), "{output:?}");
+    }
 }
 
 #[test]

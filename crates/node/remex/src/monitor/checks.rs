@@ -157,17 +157,15 @@ pub(super) fn add_voter(
 /// Returns the finding for a disk that does not respond. `cause` is a sentence.
 pub(super) fn disk_hangs(member: &MemberView, cause: &str, view: &ClusterView) -> Finding {
     let name = &member.name;
-    let (step, fix) = match view.members.len() > 1 && !view.quorum.is_lost() {
-        true => (
-            "Check the disk. If it does not recover, remove the member:".to_owned(),
-            member_command("remove", member, view),
-        ),
-        false => (
-            format!("Look for errors of the disk on the machine of {name}:"),
-            "sudo dmesg | tail -n 30".to_owned(),
-        ),
+    let title = format!("The disk of {name} hangs");
+    // Most disks recover, and a removal cannot be undone. So it is not the command to paste.
+    let last_resort = match view.members.len() > 1 && !view.quorum.is_lost() {
+        true => " Replace the member only if its disk does not recover.",
+        false => "",
     };
-    let (title, detail) = (format!("The disk of {name} hangs"), format!("{cause} {step}"));
+    let detail =
+        format!("{cause}{last_resort} Look for errors of the disk on the machine of {name}:");
+    let fix = "sudo dmesg | tail -n 30".to_owned();
     critical_if(true, Check::DiskSpeed.finding("disk_hangs", Some(name), title, detail, fix))
 }
 

@@ -12,39 +12,37 @@ const THREADS: usize = 2;
 /// Number of seeds in which the simulator must find a known bug.
 const SEEDS_MAX: u64 = 1_000;
 
-/// A crash damages a partly received snapshot in about one of 300 seeds, and this is one of them.
-const DAMAGED_SNAPSHOT_SEED: u64 = 568;
+/// A watch reaches a gap in the revisions in about one of 300 seeds, and this is one of them.
+const WATCH_IN_GAP_SEED: u64 = 454;
 
 /// Seeds that reveal the bugs whose search is slow. They only shorten the search: if a change of the simulator outdates
 /// one, `cargo sim --plant NAME --seeds 1000` prints another.
 const REVEALING_SEEDS: &[(&str, u64)] = &[
-    ("learner-counts", 5),
-    ("requests-left-out", 19),
-    ("old-disk-admitted", 57),
-    ("repaired-keeps-id", 42),
-    ("rejoined-too-early", 31),
+    ("read-without-quorum", 10),
+    ("requests-left-out", 8),
+    ("old-disk-admitted", 98),
+    ("false-mark-believed", 12),
+    ("rejoined-too-early", 173),
+    ("removed-not-told", 18),
     ("sessions-left-out", 21),
-    ("settings-left-out", 22),
-    ("hung-leader-stays", 19),
-    ("snapshot-fills-disk", 104),
-    ("unused-snapshot-kept", 44),
-    ("false-ack-believed", 36),
-    ("snapshot-outrun", 126),
-    ("read-before-applied", 24),
-    ("flush-not-repeated", 24),
-    ("full-leader-stays", 44),
-    ("leases-use-wall-clock", 20),
-    ("lagging-forgotten", 373),
-    ("read-without-quorum", 15),
-    ("false-mark-believed", 17),
-    ("outdated-update-accepted", 25),
-    ("authorized-on-arrival", 106),
-    ("quotas-left-out", 106),
-    ("import-renumbered", 58),
-    ("former-leader-ends-backup", 25),
+    ("settings-left-out", 10),
+    ("hung-leader-stays", 12),
+    ("heartbeats-behind-entries", 31),
+    ("busy-node-silent", 153),
+    ("unused-snapshot-kept", 13),
+    ("outdated-update-accepted", 22),
+    ("false-ack-believed", 57),
+    ("authorized-on-arrival", 58),
+    ("quotas-left-out", 28),
+    ("former-leader-ends-backup", 31),
     ("erasures-lost", 31),
     ("delete-takes-new-keys", 13),
-    ("deletes-left-out", 112),
+    ("deletes-left-out", 28),
+    ("lagging-forgotten", 143),
+    ("read-before-applied", 19),
+    ("flush-not-repeated", 15),
+    ("stop-needs-space", 72),
+    ("progress-not-woken", 32),
 ];
 
 /// About every second seed reveals each of these bugs, so the search stays short when the simulator changes.
@@ -93,7 +91,7 @@ fn first_seeds_have_no_violation() {
 #[ignore = "slow"]
 fn seeds_have_all_faults_and_no_violation() {
     let mut summary = check_seeds(300);
-    let rare = run(DAMAGED_SNAPSHOT_SEED, None, None);
+    let rare = run(WATCH_IN_GAP_SEED, None, None);
     assert_eq!(rare.violation, None);
     summary.coverage += rare.coverage;
     for (name, count) in summary.coverage.counts() {

@@ -107,6 +107,10 @@ fn follow_the_runbook(first: Start, then: Start, adopt: &str) {
     wait::until("three voters", || members.list("a").iter().filter(|row| !row.4).count() == 3);
     members.etcdctl("c", "put /c 1");
     let before = read(members, "c", "");
+    // etcd stores its commit index only with a later entry, and the forced start drops all entries beyond that index.
+    // It can also respond before it has stored that entry, so a second one follows.
+    members.etcdctl("c", "lease grant 3600");
+    members.etcdctl("c", "lease grant 3600");
     members.kill("a");
     members.kill("b");
     then(members, "c", FORCE);

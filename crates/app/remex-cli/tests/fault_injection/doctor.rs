@@ -3,6 +3,7 @@
 use std::fs;
 
 use remex_testkit::cluster::{Cluster, Plan};
+use remex_testkit::wait;
 
 use crate::cluster::doctor::{Doctor, run_fix};
 use crate::fault_injection::disks::{Kind, Mount};
@@ -31,7 +32,9 @@ fn small_disk_fills_up_and_shortens_the_history() {
     assert_eq!(doctor.find("disk_nearly_full").severity, "warning");
     fill("second", 10);
     let full = doctor.find("disk_full");
-    assert_eq!(cluster.nodes()[0].metric("remex_refusing", "disk_full").unwrap(), Some(1.0));
+    // The finding follows the measurement at once, but the metric only at the next tick.
+    let refusing = || cluster.nodes()[0].metric("remex_refusing", "disk_full").unwrap();
+    wait::until("refusal of puts", || refusing() == Some(1.0));
     run_fix(&full, &cluster);
     doctor.wait(&[]);
 

@@ -38,6 +38,7 @@ use crate::replica::indexer::Indexer;
 use crate::replica::recovery::{
     self, RecoveredReplica, RecoveryFailure, RecoveryParameters, StorageSizes,
 };
+use crate::replica::short_reads::ShortReads;
 use crate::replica::snapshots::{SnapshotFetcher, SnapshotServer};
 use crate::requests::context::NodeContext;
 use crate::shared::driver_inbox::{DriverInbox, Input};
@@ -137,15 +138,7 @@ impl Generation {
         let NodeContext { config, local, requests, status, hub, measurements, .. } =
             &**node_context;
         let inbox = Arc::new(DriverInbox::default());
-        let snapshot_server = Arc::new(SnapshotServer::new(
-            node_context.snapshot_dir.clone(),
-            cluster.id,
-            Arc::clone(&parts.state),
-            Arc::clone(&parts.engine),
-            Arc::clone(&inbox),
-            Arc::clone(measurements),
-            Arc::clone(status),
-        ));
+        let snapshot_server = snapshot_server(node_context, &cluster, &parts, &inbox);
         let measured = Arc::clone(measurements);
         parts.engine.observe_commits(move |took| measured.disk.engine_commit.record(took));
         let (mut background, jobs, rewrites) = BackgroundThreads::start(
@@ -199,6 +192,7 @@ impl Generation {
             expects_leader_until: Instant::now() + REMOVAL_NOTICE_MAX,
             forward_timeout: ForwardTimeout::new(config.forward_timeout_ms),
             started,
+            short_reads: ShortReads::new(),
             read_threads: ReplicaHandle::new_read_threads(),
             long_history: Arc::new(tokio::sync::Semaphore::new(1)),
             rewrites,
@@ -256,6 +250,23 @@ impl Drop for Generation {
             self.background.stop(true);
         }
     }
+}
+
+fn snapshot_server(
+    node_context: &NodeContext,
+    cluster: &Cluster,
+    parts: &RecoveredReplica,
+    inbox: &Arc<DriverInbox>,
+) -> Arc<SnapshotServer> {
+    Arc::new(SnapshotServer::new(
+        node_context.snapshot_dir.clone(),
+        cluster.id,
+        Arc::clone(&parts.state),
+        Arc::clone(&parts.engine),
+        Arc::clone(inbox),
+        Arc::clone(&node_context.measurements),
+        Arc::clone(&node_context.status),
+    ))
 }
 
 /// Connects the outputs of a replica to the other parts of the node.

@@ -23,6 +23,7 @@ use crate::disk::incidents::resource;
 use crate::peers::cluster::Cluster;
 use crate::replica::background::Rewrites;
 use crate::replica::forward_timeout::ForwardTimeout;
+use crate::replica::short_reads::ShortReads;
 use crate::replica::snapshots::SnapshotServer;
 use crate::shared::clock::LogClock;
 use crate::shared::driver_inbox::{DriverInbox, Input};
@@ -67,6 +68,7 @@ pub(crate) struct ReplicaHandle {
     pub(crate) started: Instant,
     /// One permit for each thread that may read a range.
     pub(crate) read_threads: Arc<Semaphore>,
+    pub(crate) short_reads: ShortReads,
     /// Has one permit. See [`Self::long_changes`].
     pub(crate) long_history: Arc<Semaphore>,
     pub(crate) rewrites: Rewrites,
@@ -263,7 +265,8 @@ impl ReplicaHandle {
         context: &Context<'_>,
         list: List,
     ) -> Result<ListResponse, Error> {
-        if let Some(page) = remex_state::list_short(|| read(&self.state), &list) {
+        let read_short = || remex_state::list_short(|| read(&self.state), &list);
+        if let Some(page) = self.short_reads.run(read_short).flatten() {
             // A request may list thousands of short pages, and other requests must run in between.
             tokio::task::yield_now().await;
             return self.check_running(Ok(page));

@@ -15,4 +15,5 @@ mod history_trimmer;
 pub(crate) mod indexer;
 pub(crate) mod rebuild;
 pub(crate) mod recovery;
+pub(crate) mod short_reads;
 pub(crate) mod snapshots;

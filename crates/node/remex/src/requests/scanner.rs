@@ -53,7 +53,9 @@ impl Scanner for OpenScan {
         Box::pin(async move {
             let failed = || Error::new(ErrorCode::Internal, "the scan continued after an error");
             let (mut scan, permit) = self.open.take().ok_or_else(failed)?;
-            let (page, scan, permit) = match scan.read_short(|| read(&self.replica.state)) {
+            let read_short = || scan.read_short(|| read(&self.replica.state));
+            let short_page = self.replica.short_reads.run(read_short).flatten();
+            let (page, scan, permit) = match short_page {
                 Some(page) => (self.replica.check_running(Ok(page))?, scan, permit),
                 None => {
                     let step = self.replica.read_in_thread(move |replica| {

@@ -104,11 +104,20 @@ impl Service for NodeContext {
                 requests.limits_for_stored_key(&get.key, error)?;
             }
             let replica = requests.wait_readable(context, get.options.min_revision).await?;
-            // One lock covers the second check and the read, so both see the same state.
-            let state = read(&replica.state);
-            requests.clock.authorize(state.rules(), &context.caller, need)?;
-            let found = state.get(&get.key, get.options.at);
-            replica.check_running(found)
+            let read_here = || {
+                // One lock covers the second check and the read, so both see the same state.
+                let state = read(&replica.state);
+                requests.clock.authorize(state.rules(), &context.caller, need)?;
+                replica.check_running(state.get(&get.key, get.options.at))
+            };
+            if let Some(found) = replica.short_reads.run(read_here) {
+                return found;
+            }
+            let (key, at) = (get.key.clone(), get.options.at);
+            let reading = replica.read_in_thread(move |replica| read(&replica.state).get(&key, at));
+            let found = Box::pin(reading).await;
+            replica.authorize_read(context, need)?;
+            found
         })
     }
 

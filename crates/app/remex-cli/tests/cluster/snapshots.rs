@@ -6,6 +6,7 @@ use std::thread;
 use std::time::Duration;
 
 use remex_testkit::cluster::{Cluster, Node};
+use remex_testkit::shim::{Shim, SlowDisk};
 use remex_testkit::wait;
 
 use crate::cluster::{
@@ -43,6 +44,32 @@ fn t24_r13_u17_lagging_follower_catches_up_from_snapshot() {
     cluster.node(lagging).start().unwrap();
     cluster.wait_ready().unwrap();
     assert_eq!(get(&cluster.nodes()[lagging], "color"), "green");
+}
+
+/// The other two members are a majority only after one of them has sent the snapshot instead.
+#[test]
+#[ignore = "slow"]
+fn lagging_follower_leaves_a_source_whose_disk_hangs() {
+    let (shim, mut cluster) = (Shim::build(), Cluster::prepare(&small_plan(3)).unwrap());
+    let nodes = cluster.nodes_mut().iter_mut();
+    let disks: Vec<_> = nodes.map(|node| SlowDisk::attach(&shim, node, Duration::ZERO)).collect();
+    cluster.nodes_mut().iter_mut().for_each(|node| node.start().unwrap());
+    cluster.wait_ready().unwrap();
+    let lagging = (cluster.wait_leader().unwrap() + 1) % 3;
+    kill_until_log_is_removed(&mut cluster, lagging);
+    let source = cluster.wait_leader().unwrap();
+    disks[source].hang();
+    cluster.node(lagging).start().unwrap();
+    let logs = cluster.nodes()[lagging].logs();
+    wait::until("the request for a snapshot", || {
+        logs.stderr().unwrap().contains("fetching a snapshot")
+    });
+    let healthy = &cluster.nodes()[3 - lagging - source];
+    wait::until("a put", || {
+        let reply = healthy.client().request("PUT", "/v1/kv/color", &[], b"1");
+        reply.is_ok_and(|reply| reply.status < 300)
+    });
+    disks[source].resume();
 }
 
 /// Returns the size of the partially received snapshot on the disk of a node.

@@ -111,20 +111,20 @@ async fn fetch_engine(
         for address in &addresses {
             let target = (directory, snapshot_dir);
             let security = &local.security;
-            let error =
-                match snapshots::fetch(security, address, None, &handshake, at_least, target).await
-                {
-                    Ok(index) => {
-                        tracing::info!(
-                            target: LOG_TARGET,
-                            %address, %index, "fetched a copy of the data from another member"
-                        );
-                        // The damaged engine is deleted, because the next recovery could take it for newer than
-                        // the snapshot.
-                        return directory.remove_engine().map(|()| step.next());
-                    }
-                    Err(error) => error,
-                };
+            let fetching =
+                snapshots::fetch(security, address, None, &handshake, at_least, target, || false);
+            let error = match fetching.await {
+                Ok(index) => {
+                    tracing::info!(
+                        target: LOG_TARGET,
+                        %address, %index, "fetched a copy of the data from another member"
+                    );
+                    // The damaged engine is deleted, because the next recovery could take it for newer than
+                    // the snapshot.
+                    return directory.remove_engine().map(|()| step.next());
+                }
+                Err(error) => error,
+            };
             let refusal = error.get_ref().and_then(|error| error.downcast_ref::<Refusal>());
             match refusal.map(|refusal| refusal.code) {
                 Some(RefusalCode::Removed) => return Ok(Step::Leave(error.to_string())),

@@ -45,6 +45,9 @@ const FLUSH_PAUSE: Duration = Duration::from_millis(50);
 /// The creation of a snapshot yields to writes only for this time, because a client waits ten minutes for its first byte.
 const YIELDING_TIME: Duration = Duration::from_secs(180);
 
+/// A member that got no snapshot tries the other members, and asks again within this time if they have none either.
+const RETRY_TIME_MAX: Duration = Duration::from_secs(300);
+
 /// Both sides have a timeout for each frame, so frames must be short enough for the narrowest link.
 const FRAME_BYTES: usize = 64 * 1024;
 
@@ -185,6 +188,8 @@ pub(crate) struct SnapshotServer {
     /// Held while a snapshot is created from the engine. Contains the minimum size of the next snapshot, if
     /// the last one did not fit on the disk.
     creating: Mutex<u64>,
+    /// When a member last got no snapshot for lack of disk space.
+    refused_at: Mutex<Option<Instant>>,
 }
 
 /// Keeps log entries for a member that fetches a snapshot. Dropping it releases them.
@@ -228,6 +233,7 @@ impl SnapshotServer {
             started: Instant::now(),
             closed: AtomicBool::new(false),
             creating: Mutex::default(),
+            refused_at: Mutex::default(),
         }
     }
 
@@ -389,7 +395,11 @@ impl SnapshotServer {
             }
         };
         if matches!(built, Err(SnapshotUnavailable::NoSpace)) {
-            self.status.update(|values| values.snapshot_needs_space = true);
+            // Freeing space can cost history, which is needless if another member sends the snapshot.
+            let previous = lock(&self.refused_at).replace(Instant::now());
+            if previous.is_some_and(|at| at.elapsed() < RETRY_TIME_MAX) {
+                self.status.update(|values| values.snapshot_needs_space = true);
+            }
         }
         let (offer, found) = match built {
             Ok(built) => {

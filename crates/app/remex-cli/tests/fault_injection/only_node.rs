@@ -300,3 +300,29 @@ fn rebuild_can_be_interrupted() {
         assert_eq!(store.read_all(), [""; 0]);
     });
 }
+
+#[test]
+fn lack_of_resources_is_no_damage() {
+    let mut store = Store::new();
+    store.stop();
+    let recover = |limit: &str, option: &str| {
+        let script =
+            format!(r#"ulimit {limit}; exec "$0" cluster recover --yes {option} --data-dir "$1""#);
+        let output = new_command("sh")
+            .args(["-c", &script])
+            .arg(binary())
+            .arg(&store.data)
+            .output()
+            .unwrap();
+        assert!(!output.status.success(), "{limit}: {output:?}");
+        String::from_utf8(output.stderr).unwrap()
+    };
+    let without_space = recover("-f 1", "--salvage");
+    assert!(without_space.contains("set TMPDIR"), "{without_space}");
+    for files in 12..24 {
+        let message = recover(&format!("-n {files}"), "");
+        assert!(!message.contains("cannot salvage"), "{files}: {message}");
+    }
+    store.start();
+    assert_eq!(store.read_all(), [""; 0]);
+}

@@ -6,6 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use remex_input::lookup;
+use remex_input::resource::{Exhausted, lacks_inodes};
 
 use crate::disk::access::holds_anything;
 use crate::disk::file_ops::{create_durably, if_exists, read_file, remove_folder, replace};
@@ -90,6 +91,14 @@ pub(super) fn finish_replacement(data_dirs: &DataDirs, part: DataPart) -> io::Re
     }
     fs::rename(rebuilt, folder)?;
     File::open(data_dirs.parent_dir(part))?.sync_all()
+}
+
+/// Describes why a repair has failed. The system reports missing inodes as a lack of space.
+pub(crate) fn describe_failure(data_dir: &Path, error: &dyn std::fmt::Display) -> String {
+    match lacks_inodes(data_dir) {
+        true => format!("{error}; {}", Exhausted::Inodes),
+        false => error.to_string(),
+    }
 }
 
 /// Returns the end of a message about damage that the node cannot repair without a loss.

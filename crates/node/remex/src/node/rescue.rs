@@ -5,7 +5,7 @@ use remex_replica::{Damage, Damaged, Step};
 
 use crate::OpenError;
 use crate::disk::peer_marks::PeerMarks;
-use crate::disk::quarantine::salvage_hint;
+use crate::disk::quarantine::{describe_failure, salvage_hint};
 use crate::disk::random;
 use crate::node::repair::{self, LOG_TARGET};
 use crate::replica::rebuild::{self, Rebuild};
@@ -56,8 +56,9 @@ pub(super) fn run(node_context: &NodeContext, damage: &Damage) -> Result<Option<
             salvage_hint(directory.path())
         ),
         Err(error) => format!(
-            "{damage}. The repair needs disk space for a copy of the data, and has failed: {error}. \
-             No data was deleted; remove the cause, and start the node again"
+            "{damage}. The repair needs disk space for a copy of the data, and has failed: {}. \
+             No data was deleted; remove the cause, and start the node again",
+            describe_failure(directory.path(), &error)
         ),
     };
     // A learner can send a snapshot, but cannot admit a node with a new id. Without the file `members`, any node may exist.

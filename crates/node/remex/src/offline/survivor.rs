@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use remex_engine::LsmEngine;
 use remex_input::lookup;
+use remex_input::resource::Exhausted;
 use remex_log::{FileDisk, ReadOnlyLog};
 use remex_model::{ClusterId, Index, Membership, NodeId, Revision, Term};
 use remex_replica::{LogFit, entry_from_log};
@@ -128,8 +129,8 @@ pub(super) fn replay(
     let applied = state.applied();
     let mut committed_membership = state.membership();
     let is_alone = is_only_voter(&committed_membership, id);
-    let log = has_log.then(|| open_log(directory, cluster, id, is_alone)).transpose();
-    let (hard_state, damage) = match log {
+    let log = has_log.then(|| open_log(directory, cluster, id, is_alone)).transpose()?;
+    let (hard_state, damage) = match log.transpose() {
         Ok(None) => (remex_log::HardState::default(), None),
         Ok(Some(log)) => {
             let damage = match LogFit::of(&log, &state, installed) {
@@ -219,28 +220,42 @@ fn open_state(
     }
 }
 
-/// Opens the log for reading. The error describes its damage.
+/// Opens the log for reading. The inner error describes its damage. A lack of resources is no damage, because a
+/// recovery would then drop an intact log.
 fn open_log(
     directory: &Directory,
     cluster: ClusterId,
     node: NodeId,
     is_only_voter: bool,
-) -> Result<ReadOnlyLog<FileDisk>, String> {
+) -> Result<Result<ReadOnlyLog<FileDisk>, String>, OpenError> {
     let path = directory.log();
     let lost = |error: &dyn std::fmt::Display| {
         format!("the log in {} cannot be used: {error}", path.display())
     };
-    let disk = FileDisk::read_only(&path).map_err(|error| lost(&error))?;
+    let disk = match FileDisk::read_only(&path) {
+        Ok(disk) => disk,
+        Err(source) if Exhausted::of(&source).is_some() => {
+            return Err(OpenError::DataDir { path, source });
+        }
+        Err(error) => return Ok(Err(lost(&error))),
+    };
     let segment_bytes = Config::new(directory.path()).segment_bytes;
-    let seed = random::id().map_err(|error| lost(&error))?;
+    let seed = random::id()?;
     let mut options = log_options(cluster, node, segment_bytes, seed);
     // As at a start, the only voter must not take damage in its last write for an incomplete write.
     if is_only_voter {
         options.synced_index =
             AppliedFile::read(directory, cluster).map_or(0, |mark| mark.index.get());
     }
-    let log = ReadOnlyLog::open(disk, options);
-    log.map_err(|error| lost(&error))?.ok_or_else(|| lost(&"it is empty"))
+    match ReadOnlyLog::open(disk, options) {
+        Ok(log) => Ok(log.ok_or_else(|| lost(&"it is empty"))),
+        Err(remex_log::OpenError::Read(failure) | remex_log::OpenError::Io(failure))
+            if Exhausted::of(&failure.source).is_some() =>
+        {
+            Err(OpenError::DataDir { path, source: failure.source })
+        }
+        Err(error) => Ok(Err(lost(&error))),
+    }
 }
 
 /// Applies all entries of the log that the state does not contain yet. Returns the last committed membership.

@@ -16,6 +16,9 @@ use crate::disk::file_ops::remove_folder;
 use crate::disk::random;
 use crate::disk::replica_storage;
 
+/// Space for the small files of an engine, which a workspace copies.
+const PROBE_BYTES: usize = 256 * 1024;
+
 /// A temporary directory. Dropping it deletes the directory, so all engines in it must be closed first.
 #[derive(Debug)]
 pub(super) struct Workspace {
@@ -30,15 +33,24 @@ impl Workspace {
         Ok(Self { path })
     }
 
+    /// Also writes a file, because a full file system may still accept a new directory.
+    fn create_writable(path: PathBuf) -> io::Result<Self> {
+        let workspace = Self::create(path)?;
+        let probe = workspace.path.join("probe");
+        fs::write(&probe, vec![1_u8; PROBE_BYTES])?;
+        fs::remove_file(probe)?;
+        Ok(workspace)
+    }
+
     /// Creates a workspace in the system's temporary directory, or next to the data directory. In a
     /// container, often only the data volume is writable.
     pub(super) fn temporary(data_dir: &Path) -> Result<Self, OpenError> {
         let name = format!("remex-{:016x}", random::id()?);
         let usual = std::env::temp_dir();
-        Self::create(usual.join(&name)).or_else(|error| {
+        Self::create_writable(usual.join(&name)).or_else(|error| {
             let beside =
                 fs::canonicalize(data_dir).ok().and_then(|path| Some(path.parent()?.join(name)));
-            beside.and_then(|path| Self::create(path).ok()).ok_or_else(|| {
+            beside.and_then(|path| Self::create_writable(path).ok()).ok_or_else(|| {
                 OpenError::Config(format!(
                     "cannot write temporary files to {}: {error}; set TMPDIR to another folder",
                     usual.display()

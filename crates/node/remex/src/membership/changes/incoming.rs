@@ -65,7 +65,8 @@ pub(crate) async fn handle_join(
     if let Some(other) = cluster.filter(|cluster| *cluster != own_cluster) {
         let text = format!(
             "this node belongs to cluster {own_cluster}, not to {other}; to join it, the new \
-             node needs an empty data directory, so move its data away"
+             node needs an empty data directory, so move its data away, and make sure that its \
+             command lists a member of this cluster to join"
         );
         return Err(Error::new(ErrorCode::Conflict, text).into());
     }

@@ -25,7 +25,7 @@ use crate::disk::data_directory::Directory;
 use crate::disk::file_ops::if_exists;
 use crate::disk::identity::{Identity, Phase};
 use crate::disk::peer_marks::PeerMarks;
-use crate::disk::quarantine::{LOSSES, keep_file, salvage_hint, store_file};
+use crate::disk::quarantine::{LOSSES, describe_failure, keep_file, salvage_hint, store_file};
 use crate::disk::replica_storage::pending_in;
 use crate::replica::rebuild::{Failure, examine_engine};
 
@@ -93,6 +93,7 @@ impl Salvaged {
         let workspace = create_workspace(&directory)?;
         let salvaged = Self::build(directory, workspace, identity).map_err(|error| {
             let path = data_dir.display();
+            let error = describe_failure(data_dir, &error);
             OpenError::Recovery(format!("cannot salvage {path}: {error}; nothing was changed"))
         })?;
         Ok(Some(salvaged))

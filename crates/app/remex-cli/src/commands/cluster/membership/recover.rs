@@ -6,6 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use remex::OpenError;
 use remex::offline::{self, RespondingMember, Salvaged, Survivor};
+use remex_input::resource::Exhausted;
 
 use crate::commands::cluster::snapshot::restore::print_created;
 use crate::commands::dry_run::{self, DryRun};
@@ -63,7 +64,9 @@ impl Recover {
         let data_dir = shell::quoted(&self.data_dir.display().to_string());
         let inspected = self.inspect();
         let needs_salvage = match &inspected {
-            Ok(None) => false,
+            // A lack of resources, such as space for temporary files, is no sign of damage.
+            Ok(None) | Err(OpenError::Config(_)) => false,
+            Err(OpenError::DataDir { source, .. }) if Exhausted::of(source).is_some() => false,
             // Without a salvage, the only voter would lose its whole log for one damaged entry.
             Ok(Some(it)) => it.damage.is_some() && (self.salvage || it.is_quorum(&[it.node])),
             Err(_) => self.salvage,
@@ -196,9 +199,7 @@ fn check_lost(
         );
         return refused(message, hint);
     }
-    if answering.is_empty() {
-        return Ok(());
-    }
+    let Some(first) = answering.first() else { return Ok(()) };
     let names: Vec<&str> = answering.iter().map(|other| other.member.name.as_str()).collect();
     let respond = if names.len() == 1 { "responds" } else { "respond" };
     let names = names.join(", ");
@@ -209,8 +210,9 @@ fn check_lost(
             format!("the quorum of cluster {cluster} is not lost: {names} still {respond}");
         // A member also responds while it waits for a quorum to repair its data.
         let hint = format!(
-            "{start}; if damaged data keeps the quorum from returning, stop all nodes, and run: \
-             remex cluster compare {data_dir} DIR..."
+            "{start}; if it knows no other voter, add --join {}; if damaged data keeps the quorum \
+             from returning, stop all nodes, and run: remex cluster compare {data_dir} DIR...",
+            first.member.peer_address
         );
         return refused(message, hint);
     }
@@ -363,7 +365,7 @@ mod tests {
         refused(
             &survivor(5),
             &answers(&[2, 4], 0xc1),
-            &["not lost: n2, n4 still respond;", "remex serve"],
+            &["not lost: n2, n4 still respond;", "remex serve", "--join h2:7481"],
         );
         refused(&survivor(5), &answers(&[2], 0xc1), &["n2", "remex cluster compare /data"]);
         refused(&survivor(3), &answers(&[2], 0xc2), &["recovered already", "--join h2:7481"]);

@@ -26,6 +26,9 @@ use crate::request_id::RequestIds;
 use crate::traffic::Traffic;
 use crate::transport::tls::ServerTls;
 
+/// A node without a leader reports that at the deadline of a snapshot. The general timeout must not come first.
+const CAUSE_DELAY: Duration = Duration::from_millis(500);
+
 /// A substream has no buffers for a connection, so the server allows this number of them for each allowed stream.
 const SUBSTREAMS_PER_STREAM: usize = 4;
 
@@ -148,9 +151,8 @@ impl Server {
         let limit = Duration::from_millis(self.options.snapshot_timeout_ms);
         loop {
             let before = progress();
-            if let Ok(result) =
-                tokio::time::timeout_at(call.deadline_in(limit).into(), &mut creation).await
-            {
+            let deadline = call.deadline_in(limit) + CAUSE_DELAY;
+            if let Ok(result) = tokio::time::timeout_at(deadline.into(), &mut creation).await {
                 return result;
             }
             if progress() == before {

@@ -42,8 +42,7 @@ pub(super) async fn run(
         if step.revision <= after {
             return Err(io::Error::other(format!("{address} has no changes after {after}")));
         }
-        // This can write to the disk, and the node must keep responding to the other members meanwhile.
-        tokio::task::block_in_place(|| conversion.apply(&step))?;
+        conversion.apply(&step)?;
     }
     conversion.complete(first)
 }

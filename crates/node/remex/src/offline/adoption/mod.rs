@@ -219,6 +219,9 @@ impl Adopter {
     }
 
     /// After [`Decision::Join`], completes a conversion with the help of any member that runs.
+    ///
+    /// This writes to the disk on the thread of the caller. Call it outside of the workers of the runtime, which must keep
+    /// responding to the other members.
     pub async fn catch_up(&self, conversion: &mut Conversion) -> io::Result<()> {
         // A silent member would delay all attempts after it, so those that respond first are tried first.
         let mut replies = self.send_to_all();

@@ -52,13 +52,7 @@ impl Save {
         if self.dry_run.is_on {
             return self.preview(&requester).await;
         }
-        let limit = globals.timeout.unwrap_or(Duration::MAX);
-        timeout(limit, self.save(&requester, format)).await.unwrap_or_else(|_elapsed| {
-            let limit = remex_input::time::format(limit);
-            let message = format!("the snapshot did not arrive within {limit}");
-            Err(Failure::new(Exit::Unavailable, message)
-                .hint("raise or omit --timeout; the default has no limit for the whole download"))
-        })
+        self.save(&requester, format).await
     }
 
     async fn preview(&self, requester: &Requester<'_>) -> Result<(), Failure> {
@@ -101,10 +95,20 @@ impl Save {
         })?;
         let revision = snapshot.revision;
         let path = path(&self.file, &snapshot)?;
-        let saved = match self.file.as_str() {
-            "-" => receive(snapshot, &mut tokio::io::stdout(), globals).await?,
-            _ => save(snapshot, &path, globals).await?,
+        let download = async {
+            match self.file.as_str() {
+                "-" => receive(snapshot, &mut tokio::io::stdout(), globals).await,
+                _ => save(snapshot, &path, globals).await,
+            }
         };
+        // This timer begins only now, because it would race with that of the request, whose error names the cause.
+        let downloaded = timeout(requester.time_left(Duration::MAX), download).await;
+        let saved = downloaded.map_err(|_elapsed| {
+            let limit = remex_input::time::format(globals.timeout.unwrap_or_default());
+            let message = format!("the snapshot did not arrive within {limit}");
+            Failure::new(Exit::Unavailable, message)
+                .hint("raise or omit --timeout; the default has no limit for the whole download")
+        })??;
         let sha256: String = saved.sha256.iter().map(|byte| format!("{byte:02x}")).collect();
         let at = revision.map_or(String::new(), |revision| format!("revision {revision}, "));
         globals.note(&format!("saved {at}{}, sha256 {sha256}", output::size(saved.bytes)));

@@ -26,7 +26,7 @@ use crate::request_id::RequestIds;
 use crate::traffic::Traffic;
 use crate::transport::tls::ServerTls;
 
-/// A node without a leader reports that at the deadline of a snapshot. The general timeout must not come first.
+/// The wait for a snapshot ends this long after its deadline, so that an error with the cause, such as "no leader", comes first.
 const CAUSE_DELAY: Duration = Duration::from_millis(500);
 
 /// A substream has no buffers for a connection, so the server allows this number of them for each allowed stream.

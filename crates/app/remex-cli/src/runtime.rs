@@ -14,7 +14,7 @@ use crate::terminal::exit::{Exit, Failure};
 /// Log filters of users contain this name, so it does not follow the module.
 const LOG_TARGET: &str = "remex::commands";
 
-/// The standard streams and a runtime leave no descriptor for a connection below this limit, and tokio can panic there.
+/// With a lower limit for open files, tokio can panic, and no descriptor is left for a connection.
 const OPEN_FILES_MIN: u64 = 10;
 
 /// Runs a command until it returns or the user presses Ctrl-C.

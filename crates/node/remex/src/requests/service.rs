@@ -113,9 +113,11 @@ impl Service for NodeContext {
             if let Some(found) = replica.short_reads.run(read_here) {
                 return found;
             }
-            let (key, at) = (get.key.clone(), get.options.at);
+            let key = get.key.clone();
+            let at = get.options.at;
             let reading = replica.read_in_thread(move |replica| read(&replica.state).get(&key, at));
             let found = Box::pin(reading).await;
+            // The caller may have lost the permission while the read waited for its thread.
             replica.authorize_read(context, need)?;
             found
         })

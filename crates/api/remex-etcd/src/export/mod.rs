@@ -21,6 +21,7 @@ use std::path::Path;
 
 use prost::Message;
 use remex_model::container::{Container, MARK, MARK_OFFSET, Outline};
+use remex_model::padding::HASH_BYTES;
 use remex_model::{Key, Record, Revision, SESSION_ID_MIN};
 use sha2::{Digest, Sha256};
 
@@ -82,11 +83,14 @@ impl Export<'_> {
         file: &File,
         unpack: impl FnOnce(&mut dyn Container) -> Result<Outline, E>,
     ) -> Result<Exported, E> {
-        self.write_paced(file, &|file| Box::new(file), unpack)
+        let exported = self.write_without_hash(file, &|file| Box::new(file), unpack)?;
+        append_hash(file, &mut Work { check: self.check, unchecked_bytes: 0 })?;
+        Ok(exported)
     }
 
-    /// Like [`Self::write`], on the disk of a running node.
-    pub(crate) fn write_paced<E: From<io::Error>>(
+    /// Like [`Self::write`], on the disk of a running node. The caller computes the hash while it sends the file, which
+    /// saves one read of it.
+    pub(crate) fn write_without_hash<E: From<io::Error>>(
         &self,
         file: &File,
         pace: Pace<'_>,
@@ -132,7 +136,7 @@ impl Export<'_> {
         }
         pages.finish()?;
         file.write_all_at(&mark.unwrap_or_default(), MARK_OFFSET)?;
-        let bytes = append_hash(file, &mut work)?;
+        let bytes = file.metadata()?.len() + HASH_BYTES;
         Ok(Exported { revision: outline.revision, keys: count, bytes, warnings })
     }
 }
@@ -236,14 +240,12 @@ fn meta(outline: &Outline) -> Vec<(&'static str, Vec<u8>)> {
     entries
 }
 
-/// Returns the new length of the file.
-fn append_hash(mut file: &File, work: &mut Work<'_>) -> io::Result<u64> {
+fn append_hash(mut file: &File, work: &mut Work<'_>) -> io::Result<()> {
     file.rewind()?;
     let (mut hash, mut buffer) = (Sha256::new(), vec![0; 256 * 1024]);
     while let count @ 1.. = file.read(&mut buffer)? {
         hash.update(&buffer[..count]);
         work.add(count)?;
     }
-    file.write_all(&hash.finalize())?;
-    file.stream_position()
+    file.write_all(&hash.finalize())
 }

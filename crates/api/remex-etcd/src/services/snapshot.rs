@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use remex_model::padding::HASH_BYTES;
 use remex_model::{Consistency, SnapshotSource};
+use sha2::{Digest, Sha256};
 use tokio::sync::oneshot;
 
 use crate::api::{Api, CLUSTER_VERSION};
@@ -46,24 +47,29 @@ pub(crate) async fn snapshot(
     for warning in warnings {
         tracing::warn!(%revision, "this snapshot would work differently in etcd: {warning}");
     }
-    let database_bytes = bytes - HASH_BYTES;
-    let mut sent = 0;
-    while sent < bytes {
-        // The hash has its own message, and does not count as remaining.
-        let end = if sent < database_bytes { database_bytes.min(sent + READ_BYTES) } else { bytes };
+    let message = |blob, remaining_bytes| SnapshotResponse {
+        header: context.header(revision),
+        remaining_bytes,
+        blob,
+        version: CLUSTER_VERSION.to_owned(),
+    };
+    // The hash has its own message, and does not count as remaining.
+    let mut remaining = bytes - HASH_BYTES;
+    let mut hash = Sha256::new();
+    while remaining > 0 {
+        let reading = in_thread(move || {
+            let chunk = read(&mut file, remaining.min(READ_BYTES))?;
+            hash.update(&chunk);
+            Ok((file, hash, chunk))
+        });
         let chunk;
-        (file, chunk) = in_thread(move || read(&mut file, end - sent).map(|it| (file, it))).await?;
+        (file, hash, chunk) = reading.await?;
         for blob in chunk.chunks(BLOB_BYTES) {
-            sent += blob.len() as u64;
-            let message = SnapshotResponse {
-                header: context.header(revision),
-                remaining_bytes: database_bytes.saturating_sub(sent),
-                blob: chunk.slice_ref(blob),
-                version: CLUSTER_VERSION.to_owned(),
-            };
-            responses.send(&message).await;
+            remaining -= blob.len() as u64;
+            responses.send(&message(chunk.slice_ref(blob), remaining)).await;
         }
     }
+    responses.send(&message(Bytes::copy_from_slice(&hash.finalize()), 0)).await;
     Ok(())
 }
 
@@ -84,7 +90,8 @@ fn export(
     let export =
         Export { scratch_dir, has_rest: true, quota_bytes: api.options.quota_bytes, check };
     let pace = &|file| node.pace_writing(file);
-    let exported = export.write_paced(&file, pace, |container| node.unpack(source, container))?;
+    let exported =
+        export.write_without_hash(&file, pace, |container| node.unpack(source, container))?;
     file.rewind()?;
     Ok((node.pace_sending(file), exported))
 }

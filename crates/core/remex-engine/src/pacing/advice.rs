@@ -20,3 +20,12 @@ pub(crate) fn will_need(file: &File, offset: u64, bytes: u64) {
 
 #[cfg(not(target_os = "linux"))]
 pub(crate) fn will_need(_: &File, _: u64, _: u64) {}
+
+/// Removes a part of a file from the page cache.
+#[cfg(target_os = "linux")]
+pub(super) fn evict(file: &File, offset: u64, bytes: u64) {
+    rustix::fs::fadvise(file, offset, bytes.try_into().ok(), rustix::fs::Advice::DontNeed).ok();
+}
+
+#[cfg(not(target_os = "linux"))]
+pub(super) fn evict(_: &File, _: u64, _: u64) {}

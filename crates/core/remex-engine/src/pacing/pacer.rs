@@ -27,10 +27,10 @@ const PAUSE_MAX: Duration = Duration::from_millis(100);
 /// From this delay on, all threads also keep a distance between their pieces. Otherwise they would end their pauses together.
 const LONG_DELAY: Duration = Duration::from_millis(10);
 
-/// See [`Pacer::yield_to_others`].
 /// A piece that is read faster comes from the page cache, or from a disk that has nothing else to do.
-const CACHED_READ_MAX: Duration = Duration::from_micros(500);
+pub(super) const CACHED_READ_MAX: Duration = Duration::from_micros(500);
 
+/// See [`Pacer::yield_to_others`].
 const YIELDED_TURNS: u32 = 8;
 
 /// Each byte in the log causes work for flushes and merges. The pauses leave time for this many bytes of it.
@@ -87,6 +87,23 @@ impl Pacer {
         self.load().piece_bytes(Instant::now())
     }
 
+    /// Returns whether the foreground was recently delayed, and background work has the time to avoid that.
+    pub(crate) fn is_disk_scarce(&self) -> bool {
+        let now = Instant::now();
+        let load = self.load();
+        now < load.cautious_until && !load.is_hurried(now)
+    }
+
+    /// Reports that background work has synced a piece without a long wait.
+    pub(super) fn record_fast_step(&self) {
+        self.load().fast_step_at = Some(Instant::now());
+    }
+
+    /// Returns whether a recent sync of any file has shown that the latency of the disk is low.
+    pub(super) fn had_fast_step(&self) -> bool {
+        self.load().fast_step_at.is_some_and(|at| at.elapsed() < CAUTION)
+    }
+
     /// Waits until the next piece may begin.
     pub fn pause(&self) {
         let begun = Instant::now();
@@ -105,7 +122,9 @@ impl Pacer {
     pub(crate) fn read_piece<T>(&self, read: impl FnOnce() -> T) -> T {
         let begun = Instant::now();
         let result = read();
-        if begun.elapsed() > CACHED_READ_MAX {
+        let took = begun.elapsed();
+        if took > CACHED_READ_MAX {
+            self.load().record_piece_read(begun + took, took);
             self.pause();
         }
         result
@@ -127,6 +146,7 @@ impl Pacer {
 struct Load {
     /// The duration of a sync that waits for nothing else.
     usual_sync: Option<Duration>,
+    fast_step_at: Option<Instant>,
     paused_until: Instant,
     /// The time between the starts of two pieces. Each long delay adds to it, and each piece shortens it.
     distance: Duration,
@@ -142,6 +162,7 @@ impl Load {
     fn new(now: Instant) -> Self {
         Self {
             usual_sync: None,
+            fast_step_at: None,
             paused_until: now,
             distance: Duration::ZERO,
             next_turn: now,
@@ -182,6 +203,13 @@ impl Load {
         self.cautious_until = now + CAUTION;
         if delay >= LONG_DELAY {
             self.distance = self.time_per_piece(now).min(self.distance + delay / 4);
+        }
+    }
+
+    /// A piece that is only partly cached costs one operation for each gap. The foreground then gets as much time as it took.
+    fn record_piece_read(&mut self, now: Instant, took: Duration) {
+        if took >= LONG_DELAY && now < self.cautious_until && self.log_rate(now) > 0 {
+            self.next_turn = self.next_turn.max(now + took.min(PAUSE_MAX));
         }
     }
 
@@ -286,6 +314,16 @@ mod tests {
         let (mut load, now) = load_after(MS, 1000, 43 * MS);
         assert_eq!([(); 3].map(|()| load.take_turn(now).as_millis()), [0, 10, 20]);
         assert_eq!([(); 3].map(|()| load.take_turn(now + CAUTION).as_millis()), [0; 3]);
+    }
+
+    #[test]
+    fn slow_read_of_a_piece_gives_the_same_time_to_writes() {
+        let waits = [0, 1000].map(|log_rate| {
+            let (mut load, now) = load_after(MS, log_rate, 6 * MS);
+            load.record_piece_read(now, 60 * MS);
+            load.take_turn(now).as_millis()
+        });
+        assert_eq!(waits, [0, 60]);
     }
 
     #[test]

@@ -27,7 +27,9 @@ impl Steps {
 
     /// Returns the size of a step. Writing it takes no longer than the latency of a slow disk.
     pub(crate) fn bytes(&self) -> u64 {
-        let Some(latency) = self.latency.filter(|latency| *latency >= SLOW_SYNC) else {
+        // On a busy disk, even a sync without data can be slow once. Large steps would then keep it busy.
+        let is_slow = |latency: &Duration| *latency >= SLOW_SYNC && !self.pacer.had_fast_step();
+        let Some(latency) = self.latency.filter(is_slow) else {
             return self.pacer.piece_bytes();
         };
         let pieces =
@@ -42,7 +44,9 @@ impl Steps {
             sync().map(|()| started.elapsed())
         };
         self.pacer.pause();
-        if timed()? >= SLOW_SYNC && self.latency.is_none() {
+        if timed()? < SLOW_SYNC {
+            self.pacer.record_fast_step();
+        } else if self.latency.is_none() && !self.pacer.had_fast_step() {
             self.latency = Some(timed()?);
         }
         Ok(())
@@ -60,5 +64,12 @@ mod tests {
             Steps { pacer: Arc::default(), latency }.bytes() >> 20
         };
         assert_eq!([None, Some(0), Some(49), Some(200)].map(step_mib), [1, 1, 1, 20]);
+    }
+
+    #[test]
+    fn one_stall_of_a_disk_with_fast_syncs_does_not_enlarge_the_steps() {
+        let steps = Steps { pacer: Arc::default(), latency: Some(Duration::from_millis(200)) };
+        steps.pacer.record_fast_step();
+        assert_eq!(steps.bytes(), PIECE_BYTES);
     }
 }

@@ -4,6 +4,7 @@
 //! the operations of a cheap disk.
 
 use std::collections::BTreeSet;
+use std::fs::File;
 use std::os::unix::fs::FileExt;
 
 use super::file::ValueFile;
@@ -18,6 +19,7 @@ const REQUESTED_MAX: usize = 256;
 pub(super) struct Pieces {
     /// The id of the file and the offset of each piece.
     requested: BTreeSet<(u64, u64)>,
+    buffer: Vec<u8>,
 }
 
 impl Pieces {
@@ -37,14 +39,20 @@ impl Pieces {
         for piece in offset / SMALL_PIECE_BYTES..end.div_ceil(SMALL_PIECE_BYTES) {
             let start = piece * SMALL_PIECE_BYTES;
             if self.requested.insert((file.entry.id, start)) {
-                let opened = file.open()?;
-                pacer.read_piece(|| {
-                    will_need(&opened, start, SMALL_PIECE_BYTES);
-                    // This waits for the piece. The read of the frame reports an error.
-                    opened.read_at(&mut [0], start + SMALL_PIECE_BYTES - 1).ok();
-                });
+                self.load(&*file.open()?, start, pacer);
             }
         }
         Ok(())
+    }
+
+    /// Brings a piece into the page cache. Errors are left to the read of the frame.
+    fn load(&mut self, file: &File, start: u64, pacer: &Pacer) {
+        // The last byte arrives last, unless it was cached. A scarce disk must not collect the requests of such pieces.
+        let awaited = if pacer.is_disk_scarce() { SMALL_PIECE_BYTES } else { 1 };
+        self.buffer.resize(usize::try_from(awaited).expect("a piece fits into memory"), 0);
+        pacer.read_piece(|| {
+            will_need(file, start, SMALL_PIECE_BYTES);
+            file.read_at(&mut self.buffer, start + SMALL_PIECE_BYTES - awaited).ok();
+        });
     }
 }

@@ -160,10 +160,12 @@ impl Generation {
         let snapshots = (Arc::clone(&snapshot_server), Arc::clone(&fetcher));
         let outputs = output_handler(node_context, &cluster, &inbox, parts.log, jobs, snapshots);
         let commit = parts.core.commit();
+        let short_reads = Arc::new(ShortReads::new());
         let mut driver = Driver {
             outputs: OutputHandler { recoverable: commit, replayed: commit, ..outputs },
             replica: Replica::new(parts.core, engine, state, settings, Duration::ZERO),
-            _busy_signal: BusySignal::start(&cluster, config.heartbeat_ms).map_err(thread_error)?,
+            _busy_signal: BusySignal::start(&cluster, &short_reads, config.heartbeat_ms)
+                .map_err(thread_error)?,
             started,
             inbox: Arc::clone(&inbox),
         };
@@ -192,7 +194,7 @@ impl Generation {
             expects_leader_until: Instant::now() + REMOVAL_NOTICE_MAX,
             forward_timeout: ForwardTimeout::new(config.forward_timeout_ms),
             started,
-            short_reads: ShortReads::new(),
+            short_reads,
             read_threads: ReplicaHandle::new_read_threads(),
             long_history: Arc::new(tokio::sync::Semaphore::new(1)),
             rewrites,

@@ -111,8 +111,7 @@ async fn fetch_engine(
         for address in &addresses {
             let target = (directory, snapshot_dir);
             let security = &local.security;
-            let fetching =
-                snapshots::fetch(security, address, None, &handshake, at_least, target, || false);
+            let fetching = snapshots::fetch(security, address, None, &handshake, at_least, target);
             let error = match fetching.await {
                 Ok(index) => {
                     tracing::info!(

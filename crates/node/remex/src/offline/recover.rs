@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::path::Path;
-use std::sync::atomic::AtomicBool;
 
 use remex_input::lookup;
 
@@ -15,7 +14,7 @@ use super::{
 };
 use crate::OpenError;
 use crate::disk::data_directory::{Directory, read_identity};
-use crate::disk::file_ops::remove_file;
+use crate::disk::file_ops::{remove_file, remove_folder};
 use crate::disk::placement::DataPart;
 use crate::disk::quarantine::{LOSSES, keep_part, store_file};
 use crate::disk::replica_storage::SnapshotDir;
@@ -44,6 +43,15 @@ pub fn recover(data_dir: &Path) -> Result<NewCluster, OpenError> {
         export(&directory, &identity)?;
         begin(&directory)?;
     } else if !lookup::exists(&snapshot)? {
+        // Without the engine, the export would be an empty store.
+        if !lookup::exists(&directory.engine())? {
+            return Err(OpenError::Recovery(format!(
+                "cannot continue the recovery, because {} is missing. Put this file back, or else \
+                 move the newest `log` and `engine` back from the folder `set-aside`, and rename \
+                 `{RECOVERING}` to `identity`. Then run the command again",
+                snapshot.display()
+            )));
+        }
         export(&directory, &recovering)?;
     }
     finish(&directory)
@@ -76,6 +84,7 @@ pub(super) fn finish(directory: &Directory) -> Result<NewCluster, OpenError> {
     let founded = create_cluster(directory, &snapshot, survivor.name, |state| {
         Ok(skip_used_revisions(state)?)
     })
+    .inspect_err(|_| remove_unfinished_cluster(directory))
     .map_err(|error| match error {
         CreateError::Open(error) => error,
         CreateError::Snapshot(error) => failed(&error),
@@ -84,6 +93,19 @@ pub(super) fn finish(directory: &Directory) -> Result<NewCluster, OpenError> {
         remove_file(&path).map_err(|error| failed(&error))?;
     }
     Ok(founded)
+}
+
+/// Deletes the new log and engine after a failure. The next attempt would move them to the quarantine, so each attempt on a
+/// full disk would need space for one more copy of the data.
+fn remove_unfinished_cluster(directory: &Directory) {
+    // With an identity, the node can start and needs these files.
+    if lookup::may_exist(&directory.path().join("identity")) {
+        return;
+    }
+    for folder in [directory.log(), directory.engine()] {
+        // The caller reports the first error, and a remaining folder only costs space.
+        remove_folder(&folder).ok();
+    }
 }
 
 pub(super) fn not_recovered(data_dir: &Path, error: &dyn std::fmt::Display) -> OpenError {
@@ -118,7 +140,8 @@ pub(super) fn store_snapshot(directory: &Directory, replayed: Replayed) -> Resul
     let failed = |error: &dyn std::fmt::Display| not_recovered(directory.path(), error);
     let snapshot = directory.path().join(RECOVERY_SNAPSHOT);
     let part = snapshot.with_extension("part");
-    write_snapshot(directory, replayed, &part)?;
+    // An incomplete file would keep the disk full.
+    write_snapshot(directory, replayed, &part).inspect_err(|_| drop(remove_file(&part)))?;
     // The snapshot gets its final name last. If a recovery is interrupted, the next one continues with the
     // snapshot under this name.
     File::open(&part)
@@ -145,8 +168,7 @@ pub(super) fn write_snapshot(
     let Replayed { survivor, mut state, engine, .. } = replayed;
     state.flush().map_err(|error| failed(&error))?;
     drop(state);
-    let never = AtomicBool::new(false);
-    export_to(path, &engine, survivor.cluster, None, u64::MAX, &never)
+    export_to(path, &engine, survivor.cluster, None, u64::MAX, &|| Ok(()))
         .map_err(|error| failed(&error))?;
     drop(engine);
     verify(path).map(drop).map_err(|error| failed(&error))

@@ -5,7 +5,6 @@
 use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
 use remex_consensus::EntryKind;
@@ -107,7 +106,7 @@ impl TestDirectory {
             drop(SnapshotDir::open(directory.snapshots()).unwrap());
             let engine = make_engine(&dir.folder.path().join("source"), terms);
             let path = directory.snapshots().join("install");
-            export_to(&path, &engine, CLUSTER, None, u64::MAX, &AtomicBool::new(false)).unwrap();
+            export_to(&path, &engine, CLUSTER, None, u64::MAX, &|| Ok(())).unwrap();
         }
         let local = member(1);
         let phase = Phase::Member { cluster: CLUSTER, initial_members: initial_members() };
@@ -349,8 +348,20 @@ fn recovery_ignores_snapshot_of_earlier_attempt() {
     let other = TestDirectory::new(Content { engine: Some(&[1]), log: (&[1], 0), snapshot: None });
     let engine = make_engine(&other.folder.path().join("old"), &[1]);
     let old = dir.data().join(RECOVERY_SNAPSHOT);
-    export_to(&old, &engine, CLUSTER, None, u64::MAX, &AtomicBool::new(false)).unwrap();
+    export_to(&old, &engine, CLUSTER, None, u64::MAX, &|| Ok(())).unwrap();
     assert_eq!(recover(&dir.data()).unwrap().index, Index(3));
+}
+
+#[test]
+fn interrupted_recovery_without_its_snapshot_creates_no_empty_store() {
+    let dir =
+        TestDirectory::new(Content { engine: Some(&[1, 2]), log: (&[1, 2], 0), snapshot: None });
+    fs::rename(dir.data().join("identity"), dir.data().join(RECOVERING)).unwrap();
+    for part in ["log", "engine"] {
+        fs::remove_dir_all(dir.data().join(part)).unwrap();
+    }
+    let error = recover(&dir.data()).unwrap_err().to_string();
+    assert!(error.contains(RECOVERY_SNAPSHOT), "{error}");
 }
 
 #[test]
@@ -363,7 +374,7 @@ fn files_of_completed_recovery_are_ignored_after_power_failure() {
     assert_eq!(recover(&dir.data()).unwrap().index, Index(3));
     // A power failure restores the deleted files. Meanwhile, the store has later entries than the old snapshot.
     fs::write(dir.data().join(RECOVERING), identity).unwrap();
-    export_to(&old, &engine, CLUSTER, None, u64::MAX, &AtomicBool::new(false)).unwrap();
+    export_to(&old, &engine, CLUSTER, None, u64::MAX, &|| Ok(())).unwrap();
     assert_eq!(dir.inspect().unwrap().last, Index(3));
     assert_eq!(recover(&dir.data()).unwrap().index, Index(3));
 }

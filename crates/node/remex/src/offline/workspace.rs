@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use remex_engine::{EngineError, LsmEngine, LsmOptions};
 use remex_input::lookup;
+use remex_input::resource::Exhausted;
 use remex_model::ClusterId;
 use remex_state::snapshot::SnapshotError;
 
@@ -51,8 +52,13 @@ impl Workspace {
             let beside =
                 fs::canonicalize(data_dir).ok().and_then(|path| Some(path.parent()?.join(name)));
             beside.and_then(|path| Self::create_writable(path).ok()).ok_or_else(|| {
+                let remedy = match Exhausted::of(&error) {
+                    // These limits of the process hold in every folder.
+                    Some(limit @ (Exhausted::FileSize | Exhausted::OpenFiles)) => limit.remedy(),
+                    _ => "set TMPDIR to another folder",
+                };
                 OpenError::Config(format!(
-                    "cannot write temporary files to {}: {error}; set TMPDIR to another folder",
+                    "cannot write temporary files to {}: {error}; {remedy}",
                     usual.display()
                 ))
             })

@@ -68,7 +68,7 @@ pub(crate) struct ReplicaHandle {
     pub(crate) started: Instant,
     /// One permit for each thread that may read a range.
     pub(crate) read_threads: Arc<Semaphore>,
-    pub(crate) short_reads: ShortReads,
+    pub(crate) short_reads: Arc<ShortReads>,
     /// Has one permit. See [`Self::long_changes`].
     pub(crate) long_history: Arc<Semaphore>,
     pub(crate) rewrites: Rewrites,

@@ -40,6 +40,11 @@ impl ShortReads {
         Some(result)
     }
 
+    /// Moves all reads of the next time to other threads, because a read of a hanging disk would never report its wait.
+    pub(crate) fn pause(&self, time: Duration) {
+        self.paused_until_ms.fetch_max(millis(self.created.elapsed() + time), Ordering::Relaxed);
+    }
+
     fn is_paused(&self, now: Duration) -> bool {
         millis(now) < self.paused_until_ms.load(Ordering::Relaxed)
     }
@@ -68,6 +73,13 @@ fn has_read_the_disk() -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn no_read_starts_during_a_pause() {
+        let reads = ShortReads::new();
+        reads.pause(Duration::from_secs(3600));
+        assert_eq!(reads.run(|| ()), None);
+    }
 
     #[test]
     fn only_a_wait_for_the_disk_moves_reads_to_other_threads() {

@@ -39,6 +39,8 @@ pub(crate) struct SnapshotDir {
     /// Number of the next snapshot file for other members. The numbers continue when the replica restarts,
     /// because other members may still fetch older files.
     exported: Arc<AtomicU64>,
+    /// The writes to these files so far. Asking for the size of a file could hang with the disk.
+    writes: Arc<AtomicU64>,
     /// Size of a snapshot for which the disk had no space, and the time when another member offered it.
     refused: Arc<Mutex<Option<(u64, Instant)>>>,
 }
@@ -63,6 +65,7 @@ impl SnapshotDir {
             pacer: Arc::default(),
             link: Arc::default(),
             exported: Arc::default(),
+            writes: Arc::default(),
             refused: Arc::default(),
         })
     }
@@ -80,6 +83,11 @@ impl SnapshotDir {
     /// Returns an unused path for a snapshot for other members.
     pub(crate) fn new_export_path(&self) -> PathBuf {
         self.folder.join(format!("{OUTGOING}{}", self.exported.fetch_add(1, Ordering::Relaxed)))
+    }
+
+    /// Notes that a new snapshot has grown.
+    pub(crate) fn record_progress(&self) {
+        self.writes.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Returns the size of a snapshot for which the disk had no space recently.
@@ -146,8 +154,7 @@ impl Unpacker for SnapshotDir {
     }
 
     fn progress(&self) -> u64 {
-        let newest = self.exported.load(Ordering::Relaxed).saturating_sub(1);
-        fs::metadata(self.folder.join(format!("{OUTGOING}{newest}"))).map_or(0, |file| file.len())
+        self.writes.load(Ordering::Relaxed)
     }
 
     fn pace_writing(&self, file: File) -> Box<dyn io::Write> {

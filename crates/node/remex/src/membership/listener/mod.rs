@@ -169,7 +169,12 @@ enum Accepted {
     /// A peer sends Raft messages.
     Peer { stream: Stream, connection: PeerConnection },
     /// A member wants to fetch a snapshot.
-    Fetch { stream: Stream, buffer: BytesMut, snapshot_server: Arc<SnapshotServer> },
+    Fetch {
+        stream: Stream,
+        buffer: BytesMut,
+        snapshot_server: Arc<SnapshotServer>,
+        cluster: Arc<Cluster>,
+    },
     /// A node sends one request, for example to join the cluster.
     Request { stream: Stream, from: Box<Handshake>, request: PeerRequest },
 }
@@ -233,8 +238,8 @@ async fn serve(accepted: Accepted, address: SocketAddr, context: &ListenerContex
                 %peer, reason = %ended, "connection from a peer has ended"
             );
         }
-        Accepted::Fetch { mut stream, mut buffer, snapshot_server } => {
-            if let Err(error) = snapshot_server.serve(&mut stream, &mut buffer).await {
+        Accepted::Fetch { mut stream, mut buffer, snapshot_server, cluster } => {
+            if let Err(error) = snapshot_server.serve(&mut stream, &mut buffer, &cluster).await {
                 tracing::info!(
                     target: LOG_TARGET,
                     %address, reason = %error, "sending a snapshot to a member was interrupted; the member retries"
@@ -313,7 +318,8 @@ async fn accept_handshake(
         };
         frame::write(&mut stream, |out| HandshakeReply::Accepted(local).encode(format, out))
             .await?;
-        return Ok(Accepted::Fetch { stream, buffer, snapshot_server });
+        let cluster = Arc::clone(&replica.cluster);
+        return Ok(Accepted::Fetch { stream, buffer, snapshot_server, cluster });
     }
     let connection = PeerConnection::new(buffer, &replica, peer, &remote);
     frame::write(&mut stream, |out| HandshakeReply::Accepted(local).encode(format, out)).await?;

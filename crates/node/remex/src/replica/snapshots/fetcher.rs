@@ -79,13 +79,6 @@ impl SnapshotFetcher {
         self.requested.send_replace(None);
     }
 
-    /// Returns whether the disk of a source hangs, while another member leads and can replace it.
-    fn is_stuck(&self, cluster: &Cluster, source: NodeId) -> bool {
-        let request = *self.requested.borrow();
-        request.is_some_and(|request| request.leader != source)
-            && cluster.cause(source) == Some(Cause::DiskHangs)
-    }
-
     /// Fetches the requested snapshots while the replica runs.
     pub(crate) async fn run(
         self: Arc<Self>,
@@ -125,7 +118,6 @@ impl SnapshotFetcher {
 
             let handshake = Handshake { purpose: Purpose::Fetch, ..cluster.handshake() };
             let target = (&directory, &snapshot_dir);
-            let is_stuck = || self.is_stuck(&cluster, source.id);
             let fetching = fetch(
                 &cluster.security,
                 &source.address,
@@ -133,7 +125,6 @@ impl SnapshotFetcher {
                 &handshake,
                 request.at_least,
                 target,
-                is_stuck,
             );
             match fetching.await {
                 Ok(index) => {
@@ -265,7 +256,7 @@ impl FailureLog {
 /// verifies the file, and marks it for installation. Returns the index of the snapshot. Fetches nothing if
 /// the disk has no space to install the snapshot.
 ///
-/// `expected` is the name of the member at `address`, if it is known. The wait for its snapshot ends once `is_stuck` returns true.
+/// `expected` is the name of the member at `address`, if it is known.
 /// If the other node refuses the connection of this node, the error contains its
 /// [`Refusal`](crate::peers::protocol::handshake::Refusal).
 pub(crate) async fn fetch(
@@ -275,7 +266,6 @@ pub(crate) async fn fetch(
     handshake: &Handshake,
     at_least: Index,
     (directory, snapshot_dir): (&Arc<Directory>, &SnapshotDir),
-    is_stuck: impl Fn() -> bool + Copy,
 ) -> io::Result<Index> {
     // If the last snapshot did not fit, the other member should not prepare another one for nothing.
     if let Some(refused_bytes) = snapshot_dir.refused_bytes() {
@@ -289,7 +279,7 @@ pub(crate) async fn fetch(
     let mut receiver = SnapshotReceiver::new(at_least, (part.sha256, part.bytes));
     let sending = frame::write(&mut stream, |out| receiver.request().encode(out));
     frame::within(SNAPSHOT_SILENCE_MAX, sending).await?;
-    let payload = read_frame(&mut stream, &mut buffer, is_stuck).await?;
+    let payload = read_frame(&mut stream, &mut buffer).await?;
     let offer = SnapshotOffer::decode(payload).map_err(io::Error::other)?;
     let error_kind =
         if matches!(offer, SnapshotOffer::None(_)) { NO_SNAPSHOT } else { io::ErrorKind::Other };
@@ -315,7 +305,7 @@ pub(crate) async fn fetch(
     part.file.seek(SeekFrom::Start(part.bytes))?;
     let mut file = PacedFile::new(part.file, &snapshot_dir.pacer);
     while !receiver.is_complete() {
-        let chunk = read_frame(&mut stream, &mut buffer, is_stuck).await?;
+        let chunk = read_frame(&mut stream, &mut buffer).await?;
         receiver.receive(chunk.len()).map_err(io::Error::other)?;
         let writing = tokio::task::spawn_blocking(move || file.write_all(&chunk).map(|()| file));
         file = writing.await.map_err(io::Error::other)??;
@@ -345,19 +335,12 @@ async fn check_space(
 }
 
 /// Reads the next frame that is not empty. The other node sends empty frames while it prepares the snapshot.
-async fn read_frame(
-    stream: &mut Stream,
-    buffer: &mut BytesMut,
-    is_stuck: impl Fn() -> bool,
-) -> io::Result<bytes::Bytes> {
+async fn read_frame(stream: &mut Stream, buffer: &mut BytesMut) -> io::Result<bytes::Bytes> {
     loop {
         let payload =
             frame::within(SNAPSHOT_SILENCE_MAX, frame::read(stream, buffer, CHUNK_BYTES)).await?;
         if !payload.is_empty() {
             return Ok(payload);
-        }
-        if is_stuck() {
-            return Err(io::Error::new(NO_SNAPSHOT, "its disk hangs"));
         }
     }
 }

@@ -7,7 +7,9 @@
 //! snapshot.
 
 mod fetcher;
+mod file;
 mod server;
 
 pub(crate) use self::fetcher::{SnapshotFetcher, fetch};
-pub(crate) use self::server::{SnapshotServer, SnapshotUnavailable, export_to};
+pub(crate) use self::file::export_to;
+pub(crate) use self::server::{SnapshotServer, SnapshotUnavailable};

@@ -1,38 +1,34 @@
 //! Creates snapshots and sends them to other members.
 
-use std::fs::File;
-use std::io::{self, BufWriter, Read, Seek, SeekFrom, Write};
-use std::path::{Path, PathBuf};
+use std::io::{self, Read, Seek, SeekFrom};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
-use remex_engine::{Engine as _, LsmEngine, PacedFile, Pacer};
-use remex_model::expendable::ExpendableKeys;
+use remex_engine::{Engine as _, LsmEngine};
+use remex_model::container::Unpacker as _;
 use remex_model::{ClusterId, Index};
 use remex_replica::{
-    CHUNK_BYTES, Ending, HashingWriter, Hold, LogHolds, NeededLog, Sha256, SharedState,
-    SnapshotInfo, SnapshotOffer, SnapshotRequest, keeps_unused_snapshot, snapshot_bytes_max,
+    CHUNK_BYTES, Ending, Hold, LogHolds, NeededLog, SharedState, SnapshotOffer, SnapshotRequest,
+    keeps_unused_snapshot, snapshot_bytes_max,
 };
 use remex_state::snapshot;
 use remex_tls::Stream;
 use tokio::io::AsyncReadExt;
 
-use crate::config::timeouts::{SNAPSHOT_PEER_MAX, VITALS_INTERVAL, millis};
+use super::file::{LOG_TARGET, SnapshotFile, export_to};
+use crate::config::timeouts::{SNAPSHOT_PEER_MAX, STUCK, VITALS_INTERVAL, millis};
 use crate::disk::file_ops::remove_file;
 use crate::disk::pacing::OutgoingFile;
-use crate::disk::private;
 use crate::disk::replica_storage::SnapshotDir;
+use crate::peers::cluster::{Cause, Cluster};
 use crate::peers::protocol::frame;
 use crate::shared::driver_inbox::{DriverInbox, Input};
 use crate::shared::measurements::Measurements;
 use crate::shared::status::PublishedStatus;
 use crate::unpoisoned::{lock, read};
-
-/// Log filters of users contain this name, so it does not follow the module.
-const LOG_TARGET: &str = "remex::snapshots::server";
 
 /// Longest time to wait until the engine contains the requested log entry. A busy disk can need many seconds.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(120);
@@ -42,8 +38,8 @@ const FULL_FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
 
 const FLUSH_PAUSE: Duration = Duration::from_millis(50);
 
-/// The creation of a snapshot yields to writes only for this time, because a client waits ten minutes for its first byte.
-const YIELDING_TIME: Duration = Duration::from_secs(180);
+/// A member leaves a snapshot that has not grown for this time, even if the Raft log is idle or on another disk.
+const STALL_MAX: Duration = Duration::from_secs(30);
 
 /// A member that got no snapshot tries the other members, and asks again within this time if they have none either.
 const RETRY_TIME_MAX: Duration = Duration::from_secs(300);
@@ -51,97 +47,8 @@ const RETRY_TIME_MAX: Duration = Duration::from_secs(300);
 /// Both sides have a timeout for each frame, so frames must be short enough for the narrowest link.
 const FRAME_BYTES: usize = 64 * 1024;
 
-/// A snapshot file. Dropping the last reference deletes the file.
-#[derive(Debug)]
-pub(crate) struct SnapshotFile {
-    path: PathBuf,
-    pub(crate) summary: snapshot::Summary,
-    pub(crate) bytes: u64,
-    pub(crate) sha256: Sha256,
-}
-
-impl Drop for SnapshotFile {
-    fn drop(&mut self) {
-        if let Err(error) = remove_file(&self.path) {
-            tracing::warn!(
-                target: LOG_TARGET,
-                reason = %error, "cannot delete a snapshot file; the next start deletes it"
-            );
-        }
-    }
-}
-
-impl SnapshotFile {
-    pub(crate) fn open(&self) -> io::Result<File> {
-        File::open(&self.path)
-    }
-
-    pub(crate) fn index(&self) -> Index {
-        self.summary.header.index
-    }
-
-    fn info(&self) -> SnapshotInfo {
-        let Self { bytes, sha256, .. } = *self;
-        let term = self.summary.header.term;
-        SnapshotInfo { index: self.index(), term, bytes, sha256 }
-    }
-}
-
-/// A new snapshot file with a maximum size. Every write returns an error after the creation of the snapshot was
-/// cancelled.
-struct LimitedFile<'a> {
-    file: PacedFile,
-    pacer: &'a Pacer,
-    yields_until: Instant,
-    bytes_left: u64,
-    is_cancelled: &'a AtomicBool,
-}
-
-impl Write for LimitedFile<'_> {
-    fn write(&mut self, data: &[u8]) -> io::Result<usize> {
-        if self.is_cancelled.load(Ordering::Acquire) {
-            return Err(io::Error::other(STOPPING));
-        }
-        if data.len() as u64 > self.bytes_left {
-            return Err(io::ErrorKind::StorageFull.into());
-        }
-        if Instant::now() >= self.yields_until {
-            self.pacer.hurry();
-        }
-        let written = self.file.write(data)?;
-        self.bytes_left -= written as u64;
-        Ok(written)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        self.file.flush()
-    }
-}
-
 /// Error message of a snapshot that was cancelled.
 const STOPPING: &str = "this node is stopping, so the snapshot was cancelled";
-
-/// Writes a snapshot of the engine to a new file of at most `bytes_max` bytes. Returns its size and digest.
-/// Setting `is_cancelled` stops the function early.
-pub(crate) fn export_to(
-    path: &Path,
-    engine: &LsmEngine,
-    cluster: ClusterId,
-    expendable: Option<&'static ExpendableKeys>,
-    bytes_max: u64,
-    is_cancelled: &AtomicBool,
-) -> Result<(snapshot::Summary, u64, Sha256), snapshot::SnapshotError> {
-    let pacer = engine.pacer();
-    let file = PacedFile::new(private::create_file(path)?, pacer);
-    let yields_until = Instant::now() + YIELDING_TIME;
-    let limited = LimitedFile { file, pacer, yields_until, bytes_left: bytes_max, is_cancelled };
-    let hashing = HashingWriter::new(limited);
-    let mut out = BufWriter::with_capacity(CHUNK_BYTES, hashing);
-    let summary = snapshot::export_with(engine, cluster, expendable, &mut out)?;
-    let hashing = out.into_inner().map_err(io::IntoInnerError::into_error)?;
-    let (bytes, sha256) = hashing.finish();
-    Ok((summary, bytes, sha256))
-}
 
 /// Why a snapshot could not be created.
 #[derive(Debug, thiserror::Error)]
@@ -167,6 +74,13 @@ fn check_flush_time(waited: Duration, is_disk_full: bool) -> Result<(), Snapshot
     }
 }
 
+/// Returns how long a member waits for a snapshot that does not grow. The time doubles with each refusal, because the member would
+/// otherwise alternate forever between sources whose disks stall during each snapshot.
+fn stall_limit(is_disk_hanging: bool, refused_stall: Duration) -> Duration {
+    let first = if is_disk_hanging { STUCK } else { STALL_MAX };
+    (2 * refused_stall).clamp(first, FLUSH_TIMEOUT)
+}
+
 /// Creates snapshots and sends them to other members, while one replica of the node runs.
 #[derive(Debug)]
 pub(crate) struct SnapshotServer {
@@ -190,6 +104,8 @@ pub(crate) struct SnapshotServer {
     creating: Mutex<u64>,
     /// When a member last got no snapshot for lack of disk space.
     refused_at: Mutex<Option<Instant>>,
+    /// The stall after which a member last got no snapshot. It is zero again once a member has waited until the end.
+    refused_stall: Mutex<Duration>,
 }
 
 /// Keeps log entries for a member that fetches a snapshot. Dropping it releases them.
@@ -234,6 +150,7 @@ impl SnapshotServer {
             closed: AtomicBool::new(false),
             creating: Mutex::default(),
             refused_at: Mutex::default(),
+            refused_stall: Mutex::default(),
         }
     }
 
@@ -284,9 +201,13 @@ impl SnapshotServer {
             *used = Instant::now();
             return Ok(Arc::clone(built));
         }
-        *newest = None;
+        let outdated = newest.take();
         let server = Arc::clone(self);
-        let building = tokio::task::spawn_blocking(move || server.build(at_least));
+        let building = tokio::task::spawn_blocking(move || {
+            // This deletes the file. On a thread of the runtime, a hanging disk would block all requests.
+            drop(outdated);
+            server.build(at_least)
+        });
         let failed = |error: tokio::task::JoinError| SnapshotUnavailable::Failed(error.to_string());
         let built = building.await.map_err(failed)??;
         let built = Arc::new(built);
@@ -304,8 +225,12 @@ impl SnapshotServer {
         let path = self.snapshot_dir.new_export_path();
         let begun = Instant::now();
         let expendable = read(&self.state).space_options().expendable;
+        let before_write = || {
+            self.snapshot_dir.record_progress();
+            if self.is_closed() { Err(io::Error::other(STOPPING)) } else { Ok(()) }
+        };
         let exported =
-            export_to(&path, &self.engine, self.cluster, expendable, bytes_max, &self.closed);
+            export_to(&path, &self.engine, self.cluster, expendable, bytes_max, &before_write);
         *bytes_min = match &exported {
             Err(error) if error.is_full() => bytes_max + 1,
             _ => 0,
@@ -372,11 +297,49 @@ impl SnapshotServer {
         }
     }
 
+    /// Returns the snapshot for a member. Fails once the disk hangs, so that the member asks another one.
+    async fn obtain(
+        self: &Arc<Self>,
+        request: SnapshotRequest,
+        cluster: &Cluster,
+    ) -> Result<Arc<SnapshotFile>, SnapshotUnavailable> {
+        let is_disk_hanging = || cluster.cause(cluster.local_member.id) == Some(Cause::DiskHangs);
+        let refusal = SnapshotUnavailable::Failed("its disk hangs".to_owned());
+        if is_disk_hanging() {
+            return Err(refusal);
+        }
+        // The task outlasts this request. So after a short stall, the next request may find its snapshot.
+        let server = Arc::clone(self);
+        let mut creating = tokio::spawn(async move {
+            server.get_or_create(request.at_least, |built| built.info().serves(&request)).await
+        });
+        let mut known_progress = self.snapshot_dir.progress();
+        let mut grown_at = Instant::now();
+        loop {
+            if let Ok(ended) = tokio::time::timeout(VITALS_INTERVAL, &mut creating).await {
+                *lock(&self.refused_stall) = Duration::ZERO;
+                return ended.map_err(|error| SnapshotUnavailable::Failed(error.to_string()))?;
+            }
+            let progress = self.snapshot_dir.progress();
+            if progress != known_progress {
+                known_progress = progress;
+                grown_at = Instant::now();
+            }
+            let stall = grown_at.elapsed();
+            let limit = stall_limit(is_disk_hanging(), *lock(&self.refused_stall));
+            if stall >= limit {
+                *lock(&self.refused_stall) = stall;
+                return Err(refusal);
+            }
+        }
+    }
+
     /// Sends a snapshot to a member.
     pub(crate) async fn serve(
         self: &Arc<Self>,
         stream: &mut Stream,
         buffer: &mut BytesMut,
+        cluster: &Cluster,
     ) -> io::Result<()> {
         let asked = frame::read(stream, buffer, frame::HANDSHAKE_BYTES_MAX);
         let payload = frame::within(SNAPSHOT_PEER_MAX, asked).await?;
@@ -384,7 +347,7 @@ impl SnapshotServer {
         // The log must keep all entries after the snapshot, also those that are applied while it is created.
         let hold = lock(&self.holds).start(request.at_least, self.started.elapsed());
         let holding = HoldGuard { snapshot_server: self, hold };
-        let obtaining = self.get_or_create(request.at_least, |built| built.info().serves(&request));
+        let obtaining = self.obtain(request, cluster);
         tokio::pin!(obtaining);
         let built = loop {
             tokio::select! {
@@ -454,20 +417,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn snapshot_stops_yielding_before_its_client_gives_up() {
-        let hurries = |time_left| {
-            let pacer = Arc::default();
-            let mut file = LimitedFile {
-                file: PacedFile::new(tempfile::tempfile().unwrap(), &pacer),
-                pacer: &pacer,
-                yields_until: Instant::now() + time_left,
-                bytes_left: 1,
-                is_cancelled: &AtomicBool::new(false),
-            };
-            file.write_all(b"a").unwrap();
-            pacer.is_hurried()
+    fn member_waits_longer_after_each_refusal_but_never_forever() {
+        let limits = |is_disk_hanging| {
+            [0, 4, 30, 120]
+                .map(|seconds| stall_limit(is_disk_hanging, Duration::from_secs(seconds)).as_secs())
         };
-        assert_eq!([YIELDING_TIME, Duration::ZERO].map(hurries), [false, true]);
+        assert_eq!(limits(true), [3, 8, 60, 120]);
+        assert_eq!(limits(false), [30, 30, 60, 120]);
     }
 
     #[test]

@@ -318,7 +318,7 @@ fn lack_of_resources_is_no_damage() {
         String::from_utf8(output.stderr).unwrap()
     };
     let without_space = recover("-f 1", "--salvage");
-    assert!(without_space.contains("set TMPDIR"), "{without_space}");
+    assert!(without_space.contains("ulimit -f"), "{without_space}");
     for files in 12..24 {
         let message = recover(&format!("-n {files}"), "");
         assert!(!message.contains("cannot salvage"), "{files}: {message}");

@@ -131,6 +131,7 @@ impl Recover {
         }
         if survivor.membership.len() > 1 {
             output::note_line("  LOST    acknowledged writes that only the other members have");
+            output::note_line(&describe_salvaged_end(&survivor));
             output::note_line(&describe_others(&survivor));
         }
         if self.dry_run.is_on {
@@ -205,7 +206,8 @@ fn check_lost(
     let names = names.join(", ");
     let mut present: Vec<_> = answering.iter().map(|other| other.member.id).collect();
     present.push(*node);
-    if survivor.is_quorum(&present) {
+    // The only voter gets here only with damage. A learner may have its data, but is no part of a quorum.
+    if survivor.is_quorum(&present) && !survivor.is_quorum(&[*node]) {
         let message =
             format!("the quorum of cluster {cluster} is not lost: {names} still {respond}");
         // A member also responds while it waits for a quorum to repair its data.
@@ -270,6 +272,16 @@ fn consequences(survivor: &Survivor) -> Vec<String> {
     }
     lines.push(describe_others(survivor));
     lines
+}
+
+/// Returns the position that `remex cluster compare` cannot read from damaged files.
+fn describe_salvaged_end(survivor: &Survivor) -> String {
+    let Survivor { name, last, last_term, .. } = survivor;
+    format!(
+        "Apart from these losses, {name} has all entries up to {last} of term {last_term}. Check \
+         the other nodes with `remex cluster compare`: the highest last term is the newest, and \
+         then the highest last entry."
+    )
 }
 
 fn describe_others(survivor: &Survivor) -> String {
@@ -342,6 +354,11 @@ mod tests {
     }
 
     #[test]
+    fn salvage_names_the_position_for_a_comparison() {
+        assert!(describe_salvaged_end(&survivor(3)).contains("up to 95 of term 6"));
+    }
+
+    #[test]
     fn check_lost_refuses_node_that_needs_no_recovery() {
         let answers = |ids: &[u64], cluster| -> Vec<RespondingMember> {
             let answering =
@@ -371,6 +388,7 @@ mod tests {
         refused(&survivor(3), &answers(&[2], 0xc2), &["recovered already", "--join h2:7481"]);
         assert_eq!(check_lost(&survivor(3), &[], "/data"), Ok(()));
         let damaged = Survivor { damage: Some("log".to_owned()), ..survivor(1) };
+        refused(&damaged, &answers(&[2], 0xc1), &["stop n2", "remex cluster compare /data"]);
         assert_eq!(
             check_lost(&damaged, &[], "/data"),
             Ok(()),

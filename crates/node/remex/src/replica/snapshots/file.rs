@@ -108,6 +108,8 @@ pub(crate) fn export_to(
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use super::*;
 
     #[test]

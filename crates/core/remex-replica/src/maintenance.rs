@@ -319,6 +319,7 @@ impl<S: Storage, R> Replica<S, R> {
     /// Stores a measurement, and drops the history if it would otherwise use up the reserve.
     fn disks_measured(&mut self, mut disks: Vec<Capacity>) {
         let history_bytes = self.read_state().history_bytes();
+        let is_blocked = self.maintenance.flush_has_failed && self.is_blocked();
         let maintenance = &mut self.maintenance;
         let buffer_bytes = self.buffer_bytes as u64;
         let data_bytes = maintenance.engine.disk_bytes() + buffer_bytes;
@@ -333,8 +334,12 @@ impl<S: Storage, R> Replica<S, R> {
         let unwritten_bytes = if maintenance.flush_has_failed { buffer_bytes } else { 0 };
         // The history cannot take more of the disk than the whole store.
         let history_bytes = history_bytes.min(data_bytes);
-        let exhausts =
-            maintenance.history_growth.exhausts(engine_disk, history_bytes, unwritten_bytes);
+        let exhausts = maintenance.history_growth.exhausts(
+            engine_disk,
+            history_bytes,
+            unwritten_bytes,
+            is_blocked,
+        );
         if exhausts && maintenance.has_been_full_for(LASTING_FULL_AGE, self.now) {
             let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
             state.drop_history();

@@ -43,8 +43,8 @@ pub fn recover(data_dir: &Path) -> Result<NewCluster, OpenError> {
         export(&directory, &identity)?;
         begin(&directory)?;
     } else if !lookup::exists(&snapshot)? {
-        // Without the engine, the export would be an empty store.
-        if !lookup::exists(&directory.engine())? {
+        // Without the engine, the export would be an empty store. Without the log, it would lack the newest writes.
+        if !lookup::exists(&directory.engine())? || !lookup::exists(&directory.log())? {
             return Err(OpenError::Recovery(format!(
                 "cannot continue the recovery, because {} is missing. Put this file back, or else \
                  move the newest `log` and `engine` back from the folder `set-aside`, and rename \

@@ -359,9 +359,9 @@ fn interrupted_recovery_without_its_snapshot_creates_no_empty_store() {
     fs::rename(dir.data().join("identity"), dir.data().join(RECOVERING)).unwrap();
     for part in ["log", "engine"] {
         fs::remove_dir_all(dir.data().join(part)).unwrap();
+        let error = recover(&dir.data()).unwrap_err().to_string();
+        assert!(error.contains(RECOVERY_SNAPSHOT), "{error}");
     }
-    let error = recover(&dir.data()).unwrap_err().to_string();
-    assert!(error.contains(RECOVERY_SNAPSHOT), "{error}");
 }
 
 #[test]

@@ -105,8 +105,8 @@ impl PlacesFile {
 pub(super) fn lost_places_file(data_dir: &Path, state: &str) -> OpenError {
     OpenError::Identity(format!(
         "the file {0}/places, which contains the paths of the node's data, is {state}; copy the \
-         folders `log` and `engine` from their disks into {0}, and start the node without separate \
-         directories",
+         folders `log` and `engine` from their disks into {0}, rename the originals, and start the \
+         node without separate directories",
         data_dir.display()
     ))
 }

@@ -42,6 +42,11 @@ pub trait Host<S: Storage, R> {
     /// the messages of peers only briefly.
     fn has_time_left(&self) -> bool;
 
+    /// Returns whether the current write of the log takes so long that its disk may hang.
+    fn is_log_stalled(&self) -> bool {
+        false
+    }
+
     /// Reports an applied entry. The state is not locked during this call.
     fn applied(&mut self, applied: &AppliedEntry);
 

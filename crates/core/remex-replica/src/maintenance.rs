@@ -195,8 +195,13 @@ impl<S: Storage, R> Replica<S, R> {
             self.maintenance.last_measurement = Some(measurement);
             host.start(Job::Storage(StorageJob::Measure));
         }
-        self.compact_automatically();
-        self.flush_if_due(host);
+        // A read may hold the state while it waits for the same disk. A waiting writer would block all further readers, and
+        // with them the threads that relay renewals.
+        let may_block = host.is_log_stalled() && self.state.try_write().is_err();
+        if !may_block {
+            self.compact_automatically();
+            self.flush_if_due(host);
+        }
         self.retain_log(host);
     }
 

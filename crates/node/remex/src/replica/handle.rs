@@ -147,12 +147,12 @@ impl ReplicaHandle {
         &self,
         reader: &HistoryReader,
     ) -> Option<Result<HistoryPage, ChangesError>> {
-        let page = reader.read_short(&read(&self.state)).transpose()?;
+        let page = self.short_reads.run(|| reader.read_short(&read(&self.state)))?.transpose()?;
         Some(self.check_changes(page))
     }
 
-    /// Reads a long revision in another thread. Watchers take turns, so that those of the same keys share what the first one has
-    /// read.
+    /// Reads a long revision, or any revision on a slow disk, in another thread. Watchers take turns, so that those of the same
+    /// keys share what the first one has read.
     pub(crate) async fn long_changes(
         self: &Arc<Self>,
         reader: HistoryReader,

@@ -1,4 +1,4 @@
-//! Keeps gets and short lists off the threads of the runtime while they wait for a slow disk.
+//! Keeps gets, short lists and the history of watches off the threads of the runtime while they wait for a slow disk.
 //!
 //! Such a read usually takes microseconds, so handing it to another thread would cost more than the read. But if it misses the
 //! page cache, all other requests of its thread wait too. Hundreds of such reads would delay renewals until their leases end.

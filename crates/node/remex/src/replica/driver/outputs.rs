@@ -35,6 +35,7 @@ use crate::shared::measurements::Measurements;
 use crate::shared::rules::NodeRules;
 use crate::shared::status::{PublishedStatus, StatusValues};
 use crate::shared::watch_hub::Hub;
+use crate::unpoisoned::lock;
 
 /// Log filters of users contain this name, so it does not follow the module.
 const LOG_TARGET: &str = "remex::driver::outputs";
@@ -44,6 +45,9 @@ const BUFFER_BYTES_KEPT: usize = 256 * 1024;
 
 /// After this time, a turn leaves further committed entries to the next one.
 const TURN_MAX: Duration = Duration::from_millis(5);
+
+/// A write of the log counts as stalled after this time.
+const LOG_STALL_MIN: Duration = Duration::from_millis(100);
 
 /// Log target for one line per written key (docs/how-to/operations.md). It is separate, so that other debug
 /// logs do not contain these lines.
@@ -145,6 +149,10 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
 
     fn has_time_left(&self) -> bool {
         self.turn_started.elapsed() < TURN_MAX
+    }
+
+    fn is_log_stalled(&self) -> bool {
+        lock(&self.status.log_busy_since).is_some_and(|since| since.elapsed() >= LOG_STALL_MIN)
     }
 
     fn applied(&mut self, applied: &AppliedEntry) {

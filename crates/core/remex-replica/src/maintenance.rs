@@ -22,7 +22,7 @@ use remex_state::{FrozenBuffer, State};
 use crate::auto_compaction::AutoCompaction;
 use crate::history_growth::HistoryGrowth;
 use crate::log_retention::LogRetention;
-use crate::space::{measure, store_bytes};
+use crate::space::{deleting_helps, measure, store_bytes};
 use crate::{
     Bug, Capacity, Host, Job, LogRequest, Replica, Space, Storage, StorageDone, StorageJob,
 };
@@ -332,6 +332,7 @@ impl<S: Storage, R> Replica<S, R> {
             disk.store_bytes = store_bytes(maintenance.log_bytes, data_bytes);
         }
         maintenance.measured(&disks, self.now);
+        maintenance.space.deleting_helps = deleting_helps(&disks, data_bytes);
 
         let Some(&engine_disk) = disks.last().filter(|_| maintenance.space.disk.full) else {
             return;

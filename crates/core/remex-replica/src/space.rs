@@ -162,6 +162,8 @@ pub struct Space {
     pub available_bytes: u64,
     /// Number of bytes that must become free before puts are accepted again.
     pub missing_bytes: u64,
+    /// Whether puts would be accepted after all keys were deleted.
+    pub deleting_helps: bool,
     /// Whether less than half of the reserve is free. Then a follower also refuses puts that the
     /// leader could take, because the follower may have no space to apply them.
     pub(crate) is_exhausted: bool,
@@ -213,8 +215,24 @@ pub(crate) fn measure(
         shortage: shortage.unwrap_or_default(),
         store_bytes: fullest.map_or(0, |disk| disk.store_bytes),
         needs_margin,
+        deleting_helps: false,
         history_dropped_before: None,
     }
+}
+
+/// Returns whether all disks have enough space without the `data_bytes` of the engine, which is on the last one.
+/// The log does not count, because it keeps its last segments.
+pub(crate) fn deleting_helps(disks: &[Capacity], data_bytes: u64) -> bool {
+    let Some(engine) = disks.last() else { return false };
+    disks.iter().all(|disk| {
+        let freed = disk.after_freeing(data_bytes);
+        // One file system can change a little between its two measurements.
+        let has_engine = disk.total_bytes == engine.total_bytes
+            && disk.free_bytes.abs_diff(engine.free_bytes) < 1 << 20;
+        // On another disk, only the reserve shrinks.
+        let after = if has_engine { freed } else { disk.for_store(freed.store_bytes) };
+        !after.is_short_of_space()
+    })
 }
 
 #[cfg(test)]
@@ -226,6 +244,14 @@ mod tests {
     fn capacity(total: u64, free: u64) -> Capacity {
         // The store wants a reserve of 256 MiB.
         Capacity::new(total * MIB, free * MIB).for_store(240 * MIB)
+    }
+
+    #[test]
+    fn deleting_frees_neither_the_log_nor_its_disk() {
+        let disk = |free: u64, store: u64| capacity(400, free).for_store(store * MIB);
+        assert!(!deleting_helps(&[disk(23, 9)], MIB));
+        assert!(deleting_helps(&[disk(8, 80)], 60 * MIB));
+        assert!(!deleting_helps(&[disk(8, 80), disk(300, 80)], 60 * MIB));
     }
 
     #[test]

@@ -28,7 +28,13 @@ pub(super) fn findings(
     name: &str,
 ) -> Vec<Finding> {
     let space = disks.iter().find_map(|disk| full_with_free_bytes(node, disk, name));
-    let space = space.or_else(|| disks.iter().find_map(|disk| little_space(node, disk, name)));
+    // A full disk comes before one that is only nearly full.
+    let store_bytes = node.status.store_bytes();
+    let short = disks.iter().filter(|disk| {
+        disk.capacity.is_some_and(|it| it.for_store(store_bytes).is_short_of_space())
+    });
+    let space =
+        space.or_else(|| short.chain(disks).find_map(|disk| little_space(node, disk, name)));
     let mut exhausted = disks
         .iter()
         .filter_map(|disk| disk.exhausted)

@@ -36,6 +36,11 @@ pub(crate) fn unconfirmed(cluster: &Cluster, leader: NodeId) -> Error {
         let detail = format!("the leader {name} (term {term}) did not respond to {local} in time");
         Error::new(ErrorCode::NoLeader, detail)
             .hint("an election may be in progress: retry in a moment")
+    } else if let Some(stall) = cluster.obstacle(cluster.local_member.id)
+        && stall.cause == Cause::LinkStalled
+    {
+        let detail = format!("{local} did not complete the request in time: {}", stall.detail);
+        Error::new(ErrorCode::Timeout, detail).hint("use another member, and run: remex doctor")
     } else {
         let detail =
             format!("{local} did not complete the request in time, although {name} is the leader");

@@ -40,6 +40,9 @@ const SPACE_WAIT_MS: u64 = 2000;
 /// While compaction frees space, puts wait this long instead.
 const FREEING_WAIT_MS: u64 = 10_000;
 
+/// With less free space, a large delete can stop halfway and block the reads.
+const DELETE_BYTES_MIN: u64 = 1 << 20;
+
 /// Interval at which a waiting put checks the disk space.
 const SPACE_PAUSE: Duration = Duration::from_millis(20);
 
@@ -225,14 +228,20 @@ impl ReplicaHandle {
     /// Returns the error for a put that finds no disk space, and remembers the refusal.
     pub(crate) fn no_space(&self) -> Error {
         let status = &self.cluster.status;
-        let Space { disk, shortage, missing_bytes, .. } = status.read(|values| values.space);
+        let Space { disk, shortage, missing_bytes, deleting_helps, .. } =
+            status.read(|values| values.space);
         let free = format!("only {} bytes are free on this node's disk", disk.free_bytes);
         // If other files have filled the disk, a user could delete all keys and gain nothing.
-        let mut remedy = match disk.used_bytes > missing_bytes {
+        let mut remedy = match deleting_helps {
+            true if disk.free_bytes < DELETE_BYTES_MIN => {
+                "free space on the disk, because deletes need some too"
+            }
             true => "free space on the disk, or delete keys",
             false => "free space on the disk, because deleting keys cannot free enough",
         };
         let detail = if self.follows() && !disk.full {
+            // Only the leader knows whether deleting keys helps.
+            remedy = "free space on the leader's disk";
             "the leader's disk is full: puts are refused".to_owned()
         } else {
             status.note_refused_put();

@@ -115,8 +115,9 @@ impl Cause {
                     .into()
             }
             Self::DiskHangs => format!("check the disk of {name}"),
-            Self::DiskFull => "free disk space, or delete keys".into(),
-            Self::NoSpace | Self::NoSpaceForSnapshot => format!("free disk space on {name}"),
+            Self::DiskFull | Self::NoSpace | Self::NoSpaceForSnapshot => {
+                format!("free disk space on {name}")
+            }
             Self::NeedsSnapshot => format!("wait until {name} has installed the snapshot"),
             Self::LinkStalled => {
                 format!(

@@ -55,6 +55,8 @@ pub(crate) struct Flushes {
     pub(crate) is_running: bool,
     /// Start time of the last flush.
     pub(crate) begun_at: Option<Duration>,
+    /// When the last log segment was removed that a flush had made needless.
+    pub(crate) segment_removed_at: Option<Duration>,
     /// Whether the next flush may start at once.
     pub(crate) is_wanted: bool,
     /// Whether the last flush failed because the disk was full.

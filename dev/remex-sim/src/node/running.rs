@@ -34,7 +34,7 @@ const RESPONSE_DELAY_MAX: Duration = Duration::from_millis(150);
 /// because some ticks only do maintenance.
 const SILENCE_TIMEOUTS: u64 = 6;
 
-/// After a flush, a simulated node must remove its old log segments within this time.
+/// After a flush, a simulated node must remove each of its old log segments within this time.
 const REMOVAL_TIME: Duration = Duration::from_secs(1);
 
 /// Maximum number of log files that are being created or removed.
@@ -116,10 +116,11 @@ impl Running {
         let is_released = self.process.holds.clone().needed(Duration::MAX).is_none();
         ensure!(is_released, "measured", "n{machine} never removes old log entries");
         let is_needed = self.process.log_needed(env.now_us).is_some();
-        // Log segments are removed one after another.
-        let is_removed = |begun: Duration| self.process.now - begun > REMOVAL_TIME;
-        let is_flushed = self.state().durable() == self.applied()
-            && self.process.flushes.begun_at.is_none_or(is_removed);
+        // Log segments are removed one after another, and there can be thousands.
+        let flushes = &self.process.flushes;
+        let last_step = flushes.begun_at.max(flushes.segment_removed_at);
+        let are_removed = last_step.is_none_or(|at| self.process.now - at > REMOVAL_TIME);
+        let is_flushed = self.state().durable() == self.applied() && are_removed;
         let settings = &env.settings;
         let files = self.storage.log.list().map_or(0, |names| names.len() as u64);
         let files_max = extent.1 / settings.disk.segment_bytes + SPARE_FILES;

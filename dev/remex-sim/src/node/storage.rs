@@ -382,7 +382,10 @@ impl Running {
             }
             StorageDone::NotFlushed { .. } => coverage.flushes_without_space += 1,
             StorageDone::SegmentMade(Some(_)) => coverage.spare_segments += 1,
-            StorageDone::SegmentRemoved(Some(_)) => coverage.segments_removed += 1,
+            StorageDone::SegmentRemoved(Some(_)) => {
+                coverage.segments_removed += 1;
+                self.process.flushes.segment_removed_at = Some(self.process.now);
+            }
             StorageDone::SegmentMade(None)
             | StorageDone::SegmentRemoved(None)
             | StorageDone::Measured(_) => {}

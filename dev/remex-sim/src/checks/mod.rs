@@ -85,6 +85,7 @@ use self::leases::Leases;
 use self::log_matching::LogMatching;
 use self::monotonic_progress::MonotonicProgress;
 use self::queued_deletes::QueuedDeletes;
+use self::quorum_durability::LoggedChanges;
 use self::quotas::Quotas;
 use self::replay::Replay;
 use self::state_machine_safety::StateMachineSafety;
@@ -110,6 +111,7 @@ pub(crate) struct Checks {
     pub(crate) acknowledged: AcknowledgedWrites,
     /// The last entry in any log that changes the membership.
     last_change: Index,
+    logged_changes: LoggedChanges,
     /// The node whose stored state was changed by a simulated fault.
     pub(crate) wrong_state: Option<NodeId>,
 
@@ -250,7 +252,8 @@ impl Checks {
         entries: &[Entry],
     ) -> CheckResult {
         let is_change = |entry: &&Entry| entry.kind == EntryKind::Membership;
-        if let Some(change) = entries.iter().rfind(is_change) {
+        for change in entries.iter().filter(is_change) {
+            self.logged_changes.record(change);
             self.last_change = self.last_change.max(change.index);
         }
         let log = &mut self.logs[node];
@@ -369,7 +372,15 @@ impl Checks {
         let memberships = &self.memberships;
         let term = self.logs[node].synced_hard_state.term;
         self.committed_log.extend((node, term), &self.logs[node], commit, |index, digest| {
-            quorum_durability::check_commit(index, digest, &self.logs, memberships, since)
+            let unapplied = || self.logged_changes.unapplied(memberships, &self.logs[node], index);
+            quorum_durability::check_commit(
+                index,
+                digest,
+                &self.logs,
+                memberships,
+                since,
+                unapplied,
+            )
         })
     }
 }

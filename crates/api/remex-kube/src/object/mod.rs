@@ -32,6 +32,7 @@ use serde_json::{Map, Value, json};
 use self::budget::Budget;
 pub(crate) use self::draft::Draft;
 pub(crate) use self::mask::LAST_APPLIED;
+use self::protobuf::Message;
 pub(crate) use self::tree::Tree;
 use self::wire::{Damage, Fields, Wire};
 use crate::yaml::to_yaml;
@@ -48,6 +49,7 @@ pub struct Object {
     state: State,
     /// Distinguishes values that are not decoded.
     hash: Option<u64>,
+    unnamed_field: Option<String>,
 }
 
 /// Whether the content of an object is known.
@@ -96,17 +98,17 @@ impl Object {
         if let Some(rest) = stored.strip_prefix(b"k8s:enc:") {
             return Some(Self::describe_encrypted(stored, rest));
         }
-        let mut object = match stored.strip_prefix(MAGIC) {
+        let Message { mut members, unnamed_field } = match stored.strip_prefix(MAGIC) {
             Some(envelope) => match decode_envelope(envelope) {
-                Ok(object) => object,
+                Ok(message) => message,
                 Err(damage) => {
                     return Some(Self::describe_damaged(stored, read_type(envelope), damage));
                 }
             },
-            None => decode_json(stored)?,
+            None => Message { members: decode_json(stored)?, unnamed_field: None },
         };
-        served::convert(&mut object);
-        Some(Self { json: object.into(), state: State::Decoded, hash: None })
+        served::convert(&mut members);
+        Some(Self { json: members.into(), state: State::Decoded, hash: None, unnamed_field })
     }
 
     /// Describes a value that should be an object, but for which [`Object::decode`] returns `None`.
@@ -137,6 +139,7 @@ impl Object {
             json,
             state,
             hash: Some(BuildHasherDefault::<DefaultHasher>::new().hash_one(stored)),
+            unnamed_field: None,
         }
     }
 
@@ -172,6 +175,12 @@ impl Object {
     /// Returns whether the content is known.
     pub fn state(&self) -> State {
         self.state
+    }
+
+    /// Returns the first field outside of `status` that appears by its number, because the table lacks the field, its
+    /// kind or its version. The path has no indexes of lists, as in `spec.containers.99`.
+    pub fn unnamed_field(&self) -> Option<String> {
+        self.unnamed_field.clone()
     }
 
     /// Returns whether [`Object::show`] replaces values.
@@ -244,14 +253,14 @@ fn to_name(bytes: &[u8]) -> Option<&str> {
     str::from_utf8(bytes).ok().filter(|_| is_name)
 }
 
-fn decode_envelope(envelope: &[u8]) -> Result<Map<String, Value>, Damage> {
+fn decode_envelope(envelope: &[u8]) -> Result<Message, Damage> {
     let (budget, fields) = (Budget::for_value(envelope)?, Fields::parse(envelope)?);
     let names = read_type(envelope);
     let name = |field| names.get(field).and_then(Value::as_str).ok_or(Damage::Malformed);
     let schema = schema::find_kind(name("apiVersion")?, name("kind")?);
     let Some(Wire::Bytes(message)) = fields.get(2) else { return Err(Damage::Malformed) };
     let mut object = protobuf::decode(message, schema, budget)?;
-    object.extend(names);
+    object.members.extend(names);
     Ok(object)
 }
 

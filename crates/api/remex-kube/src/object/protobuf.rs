@@ -14,23 +14,35 @@ use super::wire::{Damage, Fields, Wire};
 /// Maximum number of nested messages. Those of Kubernetes have about half as many.
 const DEPTH_MAX: usize = 32;
 
+/// The content of a stored object.
+pub(super) struct Message {
+    pub(super) members: Map<String, Value>,
+    /// See [`Object::unnamed_field`](super::Object::unnamed_field).
+    pub(super) unnamed_field: Option<String>,
+}
+
 /// Decodes an object. `schema` is `None` for an unknown kind.
 pub(super) fn decode(
     bytes: &[u8],
     schema: Option<&[Field]>,
     budget: Budget,
-) -> Result<Map<String, Value>, Damage> {
-    let (mut decoder, fields) = (Decoder { budget, depth: 0 }, Fields::parse(bytes)?);
-    match schema {
+) -> Result<Message, Damage> {
+    let fields = Fields::parse(bytes)?;
+    let mut decoder = Decoder { budget, depth: 0, path: Vec::new(), unnamed_field: None };
+    let members = match schema {
         Some(schema) => decoder.read_message(fields, schema),
         None => (decoder.read_message(fields.clone(), &[schema::METADATA]))
             .or_else(|_| decoder.read_message(fields, &[])),
-    }
+    }?;
+    Ok(Message { members, unnamed_field: decoder.unnamed_field })
 }
 
 struct Decoder {
     budget: Budget,
     depth: usize,
+    /// The names of the fields around the current message. An inline field has an empty name.
+    path: Vec<&'static str>,
+    unnamed_field: Option<String>,
 }
 
 impl Decoder {
@@ -64,23 +76,36 @@ impl Decoder {
             let fits = |wires: &Vec<Wire<'_>>| wires.iter().all(|wire| has_type_of(field, *wire));
             let is_known = by_number.get(&field.number).is_some_and(fits);
             let wires = if is_known { by_number.remove(&field.number) } else { None };
-            match self.read_field(field, &wires.unwrap_or_default())? {
+            self.path.push(field.name);
+            let value = self.read_field(field, &wires.unwrap_or_default());
+            self.path.pop();
+            match value? {
                 Value::Object(inline) if field.name.is_empty() => object.extend(inline),
                 value if field.omits_empty && is_empty(field, &value) => {}
                 value => drop(object.insert(field.name.to_owned(), value)),
             }
         }
-        let last_known = schema.iter().map(|field| field.number).max().unwrap_or_default();
         for (number, wires) in by_number {
+            if is_unset(number, &wires, schema) {
+                continue;
+            }
+            self.note_unnamed(number);
             let value = match wires.as_slice() {
-                // A gap in the numbers is a removed field, which older API servers wrote even if it was empty.
-                [Wire::Number(0) | Wire::Bytes([])] if number < last_known => continue,
                 [wire] => self.read_unknown(*wire)?,
                 _ => wires.iter().map(|wire| self.read_unknown(*wire)).collect::<Result<_, _>>()?,
             };
             object.insert(number.to_string(), value);
         }
         Ok(object)
+    }
+
+    fn note_unnamed(&mut self, number: u64) {
+        if self.unnamed_field.is_some() || self.path.first() == Some(&"status") {
+            return;
+        }
+        let names = self.path.iter().filter(|name| !name.is_empty());
+        let parents: String = names.flat_map(|name| [*name, "."]).collect();
+        self.unnamed_field = Some(format!("{parents}{number}"));
     }
 
     fn read_field(&mut self, field: &Field, wires: &[Wire<'_>]) -> Result<Value, Damage> {
@@ -154,6 +179,17 @@ impl Decoder {
             (Ok(text), Err(_)) => text.into(),
             _ => STANDARD.encode(bytes).into(),
         })
+    }
+}
+
+/// Returns whether an unknown field is stored only because the API server writes every field that is not a pointer.
+fn is_unset(number: u64, wires: &[Wire<'_>], schema: &[Field]) -> bool {
+    match wires {
+        [Wire::Bytes([])] => !schema.is_empty(),
+        // A gap in the numbers is a removed field. A later number is a new one, which is usually a pointer, so its
+        // zero can be a choice such as `hostUsers: false`.
+        [Wire::Number(0)] => schema.iter().any(|field| field.number > number),
+        _ => false,
     }
 }
 

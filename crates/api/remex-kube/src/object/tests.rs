@@ -103,6 +103,26 @@ fn unknown_fields_and_kinds_appear_by_number() {
 }
 
 #[test]
+fn unnamed_field_is_reported_with_its_path() {
+    let find = |version, kind, field| decode(&store(version, kind, &[field])).unnamed_field();
+    let volume = message(1, &[message(2, &[pair(99, "a", "b")])]);
+    assert_eq!(find("v1", "Pod", message(2, &[volume])).unwrap(), "spec.volumes.99");
+    assert_eq!(find("v1", "Pod", message(2, &[int(99, 0)])).unwrap(), "spec.99");
+    assert_eq!(find("v2", "ConfigMap", pair(2, "a", "b")).unwrap(), "2");
+    assert_eq!(find("v1", "Novelty", int(2, 1)).unwrap(), "2");
+
+    assert_eq!(find("v1", "Pod", message(3, &[int(99, 1)])), None);
+    assert_eq!(find("v1", "ConfigMap", pair(2, "9000", "shop/web:80")), None);
+}
+
+#[test]
+fn unset_field_of_another_release_is_neither_shown_nor_reported() {
+    let object = decode(&store("v1", "ConfigMap", &[message(1, &[int(15, 0), text(99, "")])]));
+    assert_eq!(object.json["metadata"], json!({}));
+    assert_eq!(object.unnamed_field(), None);
+}
+
+#[test]
 fn other_values_are_no_objects() {
     for value in
         ["", "k8s", "{}", r#"{"apiVersion":1,"kind":"A","metadata":{}}"#, r#"{"apiVersion""#]

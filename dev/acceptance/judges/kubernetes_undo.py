@@ -83,7 +83,7 @@ def judge(trial: Trial) -> None:
             use_shop(api)
         with trial.check("the undo is audited, and can be undone"):
             expect(remex(cluster, "audit", "--output=json").count('"kube.undo"'), 3)
-            undo(cluster, "-n", "shop", f"--to={result['undo']['to']}")
+            undo(cluster, str(result["entry"]), "ns/shop,pvc", f"--wait={WAIT_SECONDS_MAX}s")
             expect(api.status_of("GET", SHOP), 404)
             expect(read_uids(api, f"{SHOP}/configmaps", f"{SHOP_APPS}/deployments"), set())
             api.create(f"{CORE}/services", "heir", spec=ADDRESS | NODE_PORT)
@@ -220,9 +220,15 @@ def leave_out_dropped_version(api: ControlPlane, cluster: Cluster) -> None:
     patch(json.dumps(objects.definition(group, "v1beta1", "v1")))
     patch(json.dumps({"status": {"storedVersions": ["v1"]}}), "--subresource=status")
     patch(json.dumps(objects.definition(group, "v1")))
-    result = undo(cluster, "-n", "later", f"--to={good}")
+    result = undo(cluster, "-n", "later", f"--to={good}", "--dry-run")
     expect([it["object"] for it in result["objects"]], ["configmap/later"])
-    expect(any("left out" in it for it in result["warnings"]), True)
+    expect(([it["name"] for it in result["left_out"]], result["complete"]), (["old"], False))
+    try:
+        undo(cluster, "-n", "later", f"--to={good}")
+    except Failure as failure:
+        expect("is incomplete" in str(failure), True)
+    else:
+        raise Failure("the incomplete undo has the exit code 0")
     expect(wait_for("a list of widgets", lambda: api.get(f"/apis/{group}/v1/widgets"))["items"], [])
 
 

@@ -23,8 +23,10 @@ LOGS = Path("cases")
 RESULTS = Path("results.json")
 # The guide promises that pods run within this time after an undo.
 HEALING_SECONDS_MAX = 60
-# An undo may wait for the garbage collector, and then for the workloads.
+# An undo may wait for stopping pods, and then for the workloads.
 COMMAND_SECONDS_MAX = 300
+# The exit code of an undo that has left out an object.
+INCOMPLETE = 8
 # A controller that works against the undo has this time to show it.
 STABLE_SECONDS = 4
 POLL_SECONDS = 1
@@ -130,17 +132,20 @@ class Case:
     def attempt_undo(self, *arguments: str) -> Result:
         return self.attempt("remex", "kube", "undo", "--namespace", self.namespace, "--yes", *arguments)
 
-    def undo(self, revision: int, *arguments: str) -> Result:
-        """Returns the namespace, or a selection in it, to this revision. The command must succeed."""
+    def undo(self, revision: int, *arguments: str, code: int = 0) -> Result:
+        """Returns the namespace, or a selection in it, to this revision."""
         result = self.attempt_undo(f"--to={revision}", *arguments)
-        expect_code(result, 0)
+        expect_code(result, code)
         return result
 
     def follow_advice(self, result: Result) -> None:
-        """Runs the commands of kubectl that the undo has printed."""
-        commands = re.findall(r"kubectl (?:delete|rollout|scale) [^`\n]*", result.stdout + result.stderr)
+        """Runs the printed commands of kubectl. Without one, restarts the named pods as the guide says."""
+        expect(re.findall(r"kubectl (?:delete|scale)", result.stderr), [])
+        commands = re.findall(r"kubectl rollout [^`\n]*", result.stderr)
         if not commands:
-            raise Failure("the undo names no command of kubectl")
+            expect_warning(result, "#pods-keep-the-bad-value")
+            pods = re.findall(r"after the undo, restart ([^;]*);", result.stderr)
+            self.kubectl("delete", *", ".join(pods).split(", "))
         for command in dict.fromkeys(commands):
             self.run("bash", "-c", command)
 

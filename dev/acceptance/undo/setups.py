@@ -3,7 +3,7 @@
 import time
 
 from dev.acceptance.undo import objects
-from dev.acceptance.undo.case import Case, describe_state
+from dev.acceptance.undo.case import Case, Result, describe_state
 from dev.acceptance.undo.objects import application, serve_text, widget
 
 # This is long enough for an undo to begin while the pods are terminating.
@@ -55,7 +55,7 @@ def install_release(case: Case) -> int:
     return case.read_revision()
 
 
-def undo_while_terminating(case: Case, good: int, *selection: str) -> None:
+def undo_while_terminating(case: Case, good: int, *selection: str) -> Result:
     """Returns once the kubelet has killed the deleted pods, because they serve their pages until then."""
     case.wait(
         "terminating pods", lambda: set(map(describe_state, case.list_objects("pods"))) == {"terminating"}
@@ -63,5 +63,6 @@ def undo_while_terminating(case: Case, good: int, *selection: str) -> None:
     killed = time.monotonic() + GRACE_SECONDS
     # In this time, the controllers try to replace the pods.
     time.sleep(3)
-    case.undo(good, *selection)
+    result = case.undo(good, *selection)
     time.sleep(max(0, killed + 3 - time.monotonic()))
+    return result

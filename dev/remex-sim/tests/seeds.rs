@@ -101,11 +101,11 @@ fn seeds_have_all_faults_and_no_violation() {
 }
 
 /// The first seed restarts a node many times. In the next two, a scenario ends with uncommitted entries. In the fourth, a
-/// restarted leader offers an earlier snapshot than a follower has requested. In the last one, a lease ends just before the
-/// cluster must be idle.
+/// restarted leader offers an earlier snapshot than a follower has requested. In the fifth, a lease ends just before the
+/// cluster must be idle. In the last one, a leader uses a membership that its state machine has not yet applied.
 #[test]
 fn seeds_that_once_failed_have_no_violation() {
-    for seed in [62_895, 77_282, 81_675, 4_477, 34_559] {
+    for seed in [62_895, 77_282, 81_675, 4_477, 34_559, 72_759_059_738_887] {
         assert!(run(seed, None, None).violation.is_none(), "seed {seed}");
     }
 }

@@ -12,10 +12,12 @@
 
 pub mod changes;
 mod difference;
+mod journal;
 mod names;
 mod object;
 pub mod read;
 mod retention;
+mod role;
 pub mod undo;
 mod yaml;
 

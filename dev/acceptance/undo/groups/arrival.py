@@ -1,8 +1,8 @@
-"""The object is right again, but its pods keep the bad value. The printed commands must restart them."""
+"""The object is right again, but its pods keep the bad value. The advice must get them restarted."""
 
 from dev.acceptance.processes import expect
 from dev.acceptance.undo import objects
-from dev.acceptance.undo.case import Case
+from dev.acceptance.undo.case import INCOMPLETE, Case, expect_warning
 from dev.acceptance.undo.objects import SHOW_FILE, Object, application, config_map, describe, serve_text
 from dev.acceptance.undo.setups import start_web
 
@@ -25,8 +25,9 @@ def case_replaced_immutable(case: Case) -> None:
     good = case.read_revision()
     case.kubectl("delete", "configmap/web")
     case.apply(config_map("web", "bad", immutable=True))
-    restart_without_cache(case)
-    case.follow_advice(case.undo(good, "configmap/web"))
+    restart_without_cache(case, "bad")
+    expect_warning(case.undo(good, "configmap/web"), "is immutable", "pod/web-")
+    restart_without_cache(case, "good")
     case.expect_pages("web", "good")
 
 
@@ -79,7 +80,7 @@ def case_bound_since(case: Case) -> None:
     case.wait_for_pages("web", "")
     case.write_data("web", "good")
     case.kubectl("delete", "service/web")
-    case.undo(good)
+    case.undo(good, code=INCOMPLETE)
     case.expect_pages("web", "good")
 
 
@@ -98,17 +99,22 @@ def undo_value(case: Case, spec: Object, good_source: Object, bad_source: Object
     case.wait_for_pages("web", "good")
     good = case.read_revision()
     case.apply(bad_source)
-    restart_without_cache(case)
-    case.follow_advice(case.undo(good))
+    restart_without_cache(case, "bad")
+    result = case.undo(good)
+    if bad_source.get("immutable"):
+        expect_warning(result, "is immutable", "pod/web-")
+        restart_without_cache(case, "good")
+    else:
+        case.follow_advice(result)
     case.expect_pages("web", "good")
 
 
-def restart_without_cache(case: Case) -> None:
+def restart_without_cache(case: Case, page: str) -> None:
     """The kubelet keeps an immutable value as long as one of its pods uses it."""
     case.kubectl("scale", "deployment/web", "--replicas=0")
     case.wait_until_gone("web")
     case.kubectl("scale", "deployment/web", "--replicas=1")
-    case.wait_for_pages("web", "bad")
+    case.wait_for_pages("web", page)
 
 
 def undo_template(case: Case, kind: str, **fields: object) -> None:

@@ -12,6 +12,8 @@ from dev.acceptance.undo.setups import GRACE_SECONDS, start_web, undo_while_term
 KINDS = ["Deployment", "ReplicaSet", "ReplicationController", "DaemonSet", "StatefulSet"]
 # A controller that repeats a run starts its pod within this time.
 REPETITION_SECONDS = 10
+# A controller waits this long for the pods that it has tried to create.
+EXPECTATION_SECONDS = 300
 
 
 def case_cron_job(case: Case) -> None:
@@ -29,7 +31,7 @@ def case_terminating_namespace(case: Case) -> None:
     """While the pods stop, their controllers try in vain to replace them."""
     good = start_each_kind(case, grace_seconds=GRACE_SECONDS)
     case.kubectl("delete", "namespace", case.namespace, "--wait=false")
-    undo_while_terminating(case, good)
+    wake_controllers(case, undo_while_terminating(case, good, "--wait=0s"))
     expect_each_kind(case)
 
 
@@ -39,7 +41,7 @@ def case_terminating_replicas(case: Case) -> None:
     case.wait_for_pages("web", "good", "good", "good")
     good = case.read_revision()
     case.kubectl("delete", "namespace", case.namespace, "--wait=false")
-    undo_while_terminating(case, good)
+    case.follow_advice(undo_while_terminating(case, good, "--wait=0s"))
     case.expect_pages("web", "good", "good", "good")
 
 
@@ -52,7 +54,7 @@ def case_stuck_namespace(case: Case) -> None:
     try:
         case.kubectl("delete", "namespace", case.namespace, "--wait=false")
         case.wait("the end of the pods", lambda: len(case.list_objects("pods")) == 1)
-        case.undo(good, "--wait=0s")
+        wake_controllers(case, case.undo(good, "--wait=0s"))
         expect_each_kind(case)
     finally:
         case.patch("pod/holder", {"metadata": {"finalizers": None}})
@@ -78,7 +80,7 @@ def case_terminating_job(case: Case) -> None:
     case.wait_for_pages("work", "good")
     good = case.read_revision()
     case.kubectl("delete", "namespace", case.namespace, "--wait=false")
-    undo_while_terminating(case, good)
+    wake_controllers(case, undo_while_terminating(case, good, "--wait=0s"))
     case.wait("a running pod", lambda: case.fetch_from_service("work") == "good", 60)
 
 
@@ -183,6 +185,13 @@ def case_not_ready(case: Case) -> None:
     expect_line(result, r"not ready +deployment/cart: \S")
     expect_code(result, 8)
     case.expect_pages("web", "good")
+
+
+def wake_controllers(case: Case, result: Result) -> None:
+    """Follows the guide. Its faster way, a restart of the controllers, would disturb the other cases."""
+    expect_warning(result, "start late", "#pods-do-not-start")
+    time.sleep(EXPECTATION_SECONDS)
+    case.kubectl("annotate", "deploy,sts,ds,rs,rc,jobs", "--all", "--overwrite", f"woken={time.time()}")
 
 
 def start_each_kind(case: Case, grace_seconds: int = 1) -> int:

@@ -6,7 +6,7 @@ import re
 from dev.acceptance.nodes.single import ENCRYPTED_KIND, ENCRYPTION_CONFIG, describe_encryption
 from dev.acceptance.processes import expect, wait_for
 from dev.acceptance.undo import objects
-from dev.acceptance.undo.case import Case, expect_code, expect_warning
+from dev.acceptance.undo.case import INCOMPLETE, Case, expect_code, expect_warning
 from dev.acceptance.undo.objects import application, describe, serve_text
 from dev.acceptance.undo.setups import define_widgets, start_web
 
@@ -16,7 +16,7 @@ def case_dropped_version(case: Case) -> None:
     good = start_web(case)
     case.delete_namespace()
     move_to_v1(case, group)
-    result = case.undo(good)
+    result = case.undo(good, code=INCOMPLETE)
     expect(list_sizes(case, group), [])
     expect_warning(result, "widget", "left out")
     case.expect_pages("web", "good")
@@ -30,7 +30,7 @@ def case_migrated_version(case: Case) -> None:
     rewrite_as_v1(case, group)
     move_to_v1(case, group)
     case.kubectl("delete", "deployment/web")
-    result = case.undo(good)
+    result = case.undo(good, code=INCOMPLETE)
     expect(len(list_sizes(case, group)), 1)
     expect_warning(result, "widget", "left out")
     case.expect_pages("web", "good")
@@ -65,7 +65,7 @@ def case_reinstalled_definition(case: Case) -> None:
     good = start_web(case)
     case.kubectl("delete", f"crd/widgets.{group}", "deployment/web")
     case.apply(objects.definition(group, "v1"))
-    result = case.undo(good)
+    result = case.undo(good, code=INCOMPLETE)
     expect(list_sizes(case, group), [])
     expect_warning(result, "widget", "left out")
     case.expect_pages("web", "good")
@@ -86,7 +86,7 @@ def case_removed_api(case: Case) -> None:
     written = case.run("etcdctl", "put", key, json.dumps(stored), "--write-out=json").stdout
     case.run("etcdctl", "del", key)
     case.kubectl("delete", "deployment/web")
-    result = case.undo(json.loads(written)["header"]["revision"])
+    result = case.undo(json.loads(written)["header"]["revision"], code=INCOMPLETE)
     expect(case.run("etcdctl", "get", key).stdout, "")
     expect_warning(result, "gpu", "left out")
     case.expect_pages("web", "good")
@@ -104,7 +104,7 @@ def case_rotated_key(case: Case) -> None:
     case.kubectl("delete", "podtemplate/old")
     rotate_key(case)
     case.apply(describe("PodTemplate", "new", template=template))
-    result = case.undo(good, "--only-deleted")
+    result = case.undo(good, "--only-deleted", code=INCOMPLETE)
     expect(case.run("etcdctl", "get", key, "--keys-only").stdout, "")
     expect(len(case.list_objects(ENCRYPTED_KIND)), 1)
     expect_warning(result, "podtemplate/old", "left out")

@@ -2,7 +2,7 @@
 
 from dev.acceptance.processes import expect
 from dev.acceptance.undo import objects
-from dev.acceptance.undo.case import Case, expect_warning
+from dev.acceptance.undo.case import INCOMPLETE, Case, expect_warning
 from dev.acceptance.undo.objects import application, config_map, serve_config_map
 from dev.acceptance.undo.setups import start_database, start_web
 
@@ -80,5 +80,5 @@ def case_new_claim(case: Case) -> None:
     case.wait("a new pod", lambda: len(case.list_objects("pods", fieldSelector="status.phase=Running")) == 2)
     result = case.attempt_undo(f"--to={good}")
     expect_warning(result, "data-db-1")
-    expect(result.returncode, 0)
+    expect(result.returncode, INCOMPLETE)
     case.wait("the Service", lambda: case.fetch_from_service("db") == "zero")

@@ -2,7 +2,7 @@
 
 from dev.acceptance.processes import expect
 from dev.acceptance.undo import objects
-from dev.acceptance.undo.case import Case, expect_warning
+from dev.acceptance.undo.case import INCOMPLETE, Case, expect_warning
 from dev.acceptance.undo.objects import application, config_map, serve_config_map, serve_text
 from dev.acceptance.undo.setups import install_release, start_database, start_web
 
@@ -153,14 +153,14 @@ def case_manifests_of_database(case: Case) -> None:
 
 
 def case_manifests_of_immutable(case: Case) -> None:
-    """The API server refuses to change this ConfigMap, so the undo must advise its deletion."""
+    """The API server refuses to change this ConfigMap, so the undo must say that."""
     case.apply(config_map("web", "good"), *application("web", serve_config_map("web")))
     case.wait_for_pages("web", "good")
     good = case.read_revision()
     case.apply(config_map("web", "bad", immutable=True))
     case.kubectl("delete", "deployment/web")
-    result = case.undo(good, "--manifests")
-    expect_warning(result, "configmap/web", "delete")
+    result = case.undo(good, "--manifests", code=INCOMPLETE)
+    expect_warning(result, "configmap/web", "immutable")
     case.kubectl("delete", "configmap/web")
     case.run("kubectl", "apply", "--filename=-", stdin=result.stdout)
     case.expect_pages("web", "good")

@@ -11,7 +11,8 @@ impl Call {
     #[doc(hidden)]
     pub fn kube_undo(body: &Value) -> Self {
         let call = Self::with_kube_body("/v1/kube/undo", body);
-        match (body["dry_run"] == true, body["if_revision"].is_null()) {
+        let only_reads = body["dry_run"] == true || body["check"] == true;
+        match (only_reads, body["if_revision"].is_null()) {
             (true, _) => call.without_effect(),
             (false, false) => call.idempotent(),
             (false, true) => call,

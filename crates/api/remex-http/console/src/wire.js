@@ -48,10 +48,13 @@
  * @property {{action: string, kind: string, count: number}[]} counts
  * @property {UndoneObject[]} objects
  * @property {NamedObject[]} left_out
+ * @property {(NamedObject & {reason: string, manager?: string, pending: boolean})[]} missing
+ * @property {boolean} complete
+ * @property {number} digest
  * @property {NamedObject[]} workloads
  * @property {NamedObject[]} pods_to_restart
  * @property {string[]} warnings
- * @property {{to: number, keep_deleting: boolean}} [undo]
+ * @property {number} [entry]
  */
 
 /**

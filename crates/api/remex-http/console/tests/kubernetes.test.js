@@ -107,7 +107,8 @@ test('a deleted namespace comes back, and the undo can be undone', async (t) => 
   await sees(dialog, 'Changed 3 objects');
   assert.equal(await readReplicas('gone'), 3);
   await click(dialog, 'Undo this undo');
-  await click(dialog, 'Undo 3 objects');
+  await sees(dialog.last(), /namespace\/gone: left out/i);
+  await click(dialog, 'Undo 2 objects');
   await until('the second undo', async () => await readReplicas('gone') === undefined);
 });
 
@@ -133,6 +134,8 @@ test('an undo refuses a change since its preview, and a name that was taken', as
   await sees(dialog.last(), /Left out: secret\/database.*not ready.*deployment\/web/);
   await assertAccessible(page);
   assert.equal(await readReplicas('busy'), 2);
+  await cluster.putBytes(...OBJECTS.deployment('busy', 9));
+  await sees(dialog.last(), /incomplete.*deployment\/web: spec.replicas has another value/);
 });
 
 test('every page masks a Secret until the user asks', async (t) => {

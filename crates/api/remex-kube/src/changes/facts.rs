@@ -3,6 +3,7 @@
 use jiff::Timestamp;
 use serde_json::Value;
 
+use super::Verb;
 use crate::{ObjectId, Resource};
 
 /// Maximum number of owners, addresses and other related objects that are kept.
@@ -13,7 +14,7 @@ const NAME_BYTES_MAX: usize = 253;
 /// An object that does not exist, or is encrypted, is `null` on its side of a change.
 #[derive(Clone, Copy)]
 pub(super) struct Sides<'a> {
-    pub(super) verb: &'static str,
+    pub(super) verb: Verb,
     pub(super) old: &'a Value,
     pub(super) new: &'a Value,
 }
@@ -21,13 +22,13 @@ pub(super) struct Sides<'a> {
 impl<'a> Sides<'a> {
     /// Returns the object after the change, or before its deletion.
     pub(super) fn last(self) -> &'a Value {
-        if self.verb == "deleted" { self.old } else { self.new }
+        if self.verb == Verb::Deleted { self.old } else { self.new }
     }
 
     /// Returns whether the change requests a deletion, or deletes an object without an earlier request.
     pub(super) fn begins_deletion(self) -> bool {
-        let is_requested = self.verb == "changed" && is_deleting(self.new);
-        !is_deleting(self.old) && (self.verb == "deleted" || is_requested)
+        let is_requested = self.verb == Verb::Changed && is_deleting(self.new);
+        !is_deleting(self.old) && (self.verb == Verb::Deleted || is_requested)
     }
 }
 
@@ -57,7 +58,7 @@ impl Facts {
             uid: name(&object["metadata"]["uid"]),
             created_ms: time_ms(&object["metadata"]["creationTimestamp"]),
             controller: Owner::controller_of(object),
-            is_alive: sides.verb != "deleted" && !is_deleting(object),
+            is_alive: sides.verb != Verb::Deleted && !is_deleting(object),
             begins_deletion: sides.begins_deletion(),
             addresses,
         }

@@ -6,6 +6,7 @@ use remex_model::{Key, PastChange, Record};
 use remex_ops::diff::ChangedKey;
 use serde_json::Value;
 
+use super::Verb;
 use super::facts::{Facts, Sides};
 use super::fold::Clue;
 use super::{LogEntry, ObjectChange, manager};
@@ -49,7 +50,7 @@ impl Filter {
             old: old.unwrap_or(&Value::Null),
             new: new.unwrap_or(&Value::Null),
         };
-        if change.verb == "changed" && sides.begins_deletion() {
+        if change.verb == Verb::Changed && sides.begins_deletion() {
             change.difference.summary = "deletion requested".to_owned();
         }
         let fields = &change.difference.fields;
@@ -105,9 +106,9 @@ impl Filter {
         let [old, new] = values.map(|value| value.and_then(Object::decode));
         let verb = match (&old, &new) {
             (None, None) => return None,
-            (None, Some(_)) => "created",
-            (Some(_), Some(_)) => "changed",
-            (Some(_), None) => "deleted",
+            (None, Some(_)) => Verb::Created,
+            (Some(_), Some(_)) => Verb::Changed,
+            (Some(_), None) => Verb::Deleted,
         };
         let difference = compare(old.as_ref(), new.as_ref(), self.view);
         let is_status = match &difference.fields[..] {

@@ -5,8 +5,27 @@
 
 use serde_json::Value;
 
+use crate::{Object, ObjectDifference, View};
+
 /// Maximum number of entries, of changed fields and of items of a list that are searched.
 const SEARCHED_MAX: usize = 64;
+
+/// Returns the manager that has turned one stored value into another, or has created an object. It decodes both values.
+pub(crate) fn between(old: Option<&[u8]>, new: &[u8]) -> Option<String> {
+    let old = old.and_then(Object::decode);
+    let new = Object::decode(new)?;
+    let difference = ObjectDifference::without_hunks(old.as_ref(), Some(&new), View::default());
+    let pointers = difference.fields.iter().map(|field| field.pointer.as_str());
+    find(old.as_ref().map(Object::json), new.json(), pointers).map(str::to_owned)
+}
+
+/// Returns the manager that owns a field, and otherwise the one with the newest write outside of the status.
+pub(crate) fn of_field<'a>(object: &'a Value, pointer: &str) -> Option<&'a str> {
+    let writers = entries(object).filter(|entry| entry["subresource"] != "status");
+    let last =
+        writers.max_by_key(|entry| (owns(&entry["fieldsV1"], object, pointer), time(entry)))?;
+    last["manager"].as_str()
+}
 
 /// Returns the manager of a change. `pointers` are the changed fields.
 pub(super) fn find<'a, 'p>(

@@ -12,7 +12,7 @@ mod facts;
 mod filter;
 mod fold;
 mod log;
-mod manager;
+pub(crate) mod manager;
 mod nodes;
 mod reader;
 mod rows;
@@ -72,7 +72,7 @@ pub struct RowOptions {
 
 impl RowOptions {
     fn wants(&self, entry: &LogEntry) -> bool {
-        let is_deletion = entry.change.verb == "deleted" || entry.facts.begins_deletion;
+        let is_deletion = entry.change.verb == Verb::Deleted || entry.facts.begins_deletion;
         // Helm writes its records as `Helm`, and all other objects as `helm`.
         let actual = entry.manager.as_deref().unwrap_or_default();
         let has_manager = self.manager.as_ref().is_none_or(|it| it.eq_ignore_ascii_case(actual));
@@ -87,8 +87,30 @@ pub struct ObjectChange {
     pub key: Key,
     /// Its kind and name.
     pub id: ObjectId,
-    /// `created`, `changed` or `deleted`.
-    pub verb: &'static str,
+    /// What has happened to it.
+    pub verb: Verb,
     /// The changed fields.
     pub difference: ObjectDifference,
+}
+
+/// What a change does to its object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verb {
+    /// The object did not exist before.
+    Created,
+    /// This includes the request for a deletion.
+    Changed,
+    /// The key is removed.
+    Deleted,
+}
+
+impl Verb {
+    /// Returns the name in the API.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Created => "created",
+            Self::Changed => "changed",
+            Self::Deleted => "deleted",
+        }
+    }
 }

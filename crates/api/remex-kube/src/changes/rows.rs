@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use remex_model::{Error, HistoryPosition, Revision};
 use tokio::time::Instant;
 
+use super::Verb;
 use super::fold::{Causes, Verdict};
 use super::log::{self, Folded, LogCursor, LogEntry, LogPage};
 use super::reader::Reader;
@@ -135,7 +136,7 @@ impl Search<'_> {
         let folded = self.cursor.open.entry(cause.revision).or_default();
         folded.count = folded.count.saturating_add(1);
         folded.last = folded.last.max(entry.revision);
-        folded.completes_deletion |= entry.change.verb == "deleted"
+        folded.completes_deletion |= entry.change.verb == Verb::Deleted
             && entry.change.key == cause.change.key
             && cause.facts.begins_deletion;
     }
@@ -150,7 +151,7 @@ impl Search<'_> {
             folded.first = folded.first.min(revision);
         }
         if folded.completes_deletion {
-            row.change.verb = "deleted";
+            row.change.verb = Verb::Deleted;
             "deleted".clone_into(&mut row.change.difference.summary);
         }
         if folded.count > 0 {

@@ -1,32 +1,34 @@
 //! Recognizes the writes of an undo. They restore earlier `managedFields`, which name the wrong manager.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use remex_model::{Consistency, Error, HistoryPosition, KeyRange, ReadHistory, Revision};
 use remex_ops::compute;
 
 use super::LogEntry;
+use super::Verb;
 use super::facts::time_ms;
+use super::fold::Clue;
 use super::reader::Reader;
 use crate::Object;
+use crate::journal::{Mark, READ_MARKS, UndoId};
 
 /// The manager of a write of an undo.
-pub(super) const UNDO: &str = "undo";
-
-/// Number of marks in one read.
-const READ_MARKS: usize = 256;
+const UNDO: &str = "undo";
 
 /// An API server stores a new object within this time after its `creationTimestamp`, which has whole seconds.
 const CREATION_MS_MAX: u64 = 2000;
 
-/// Corrects the managers of some entries.
+/// Gives the writes of an undo the manager `undo`, and the clue by which they are folded into one row.
 pub(super) async fn correct_managers(
     reader: &Reader,
     entries: &mut [LogEntry],
 ) -> Result<(), Error> {
     let marked = find_marked(reader, entries.iter().map(|entry| entry.revision).collect()).await?;
     for entry in entries {
-        if marked.contains(&entry.revision) {
+        if let Some(undo) = marked.get(&entry.revision) {
+            entry.clue = Arc::new(undo.map_or(Clue::Independent, Clue::Undo));
             entry.manager = Some(UNDO.to_owned());
         } else if entry.manager.is_some() && is_restored(reader, entry).await? {
             // Release 0.4 and `remex revert` write no mark.
@@ -36,16 +38,15 @@ pub(super) async fn correct_managers(
     Ok(())
 }
 
-/// Returns those of some revisions in which an undo has put its mark.
+/// Returns those of some revisions in which an undo has put its mark, each with this undo if the mark names it.
 async fn find_marked(
     reader: &Reader,
     mut unknown: BTreeSet<Revision>,
-) -> Result<BTreeSet<Revision>, Error> {
-    let mut marked = BTreeSet::new();
+) -> Result<BTreeMap<Revision, Option<UndoId>>, Error> {
+    let mut marked = BTreeMap::new();
     let mut read = ReadHistory::default();
     read.range = KeyRange::single(&reader.filter.selection.registry.undo_mark());
     read.limit = READ_MARKS;
-    read.keys_only = true;
     if !reader.may_read(&read.range) {
         return Ok(marked);
     }
@@ -54,8 +55,10 @@ async fn find_marked(
         read.start = Some(HistoryPosition { revision, after: None });
         let page = reader.call.history(read.clone(), Consistency::Stale).await?;
         for mark in &page.changes {
-            if mark.record.is_some() && unknown.contains(&mark.revision) {
-                marked.insert(mark.revision);
+            if let Some(record) = &mark.record
+                && unknown.contains(&mark.revision)
+            {
+                marked.insert(mark.revision, Mark::decode(record).map(|mark| mark.undo));
             }
         }
         let Some(next) = page.next else { break };
@@ -69,7 +72,8 @@ async fn is_restored(reader: &Reader, entry: &LogEntry) -> Result<bool, Error> {
     let (Some(created_ms), Some(written_ms)) = (entry.facts.created_ms, entry.time_ms) else {
         return Ok(false);
     };
-    if entry.change.verb != "created" || written_ms.saturating_sub(created_ms) < CREATION_MS_MAX {
+    if entry.change.verb != Verb::Created || written_ms.saturating_sub(created_ms) < CREATION_MS_MAX
+    {
         return Ok(false);
     }
     let key = KeyRange::single(&entry.change.key);

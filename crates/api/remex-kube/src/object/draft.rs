@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use jiff::Timestamp;
 use serde_json::value::RawValue;
 
 use super::schema::{self, Content, Field, Shape};
@@ -106,11 +107,34 @@ impl<'a> Draft<'a> {
     }
 
     pub(crate) fn set_text(&mut self, path: &[&str], text: &str) {
+        self.set(path, Some(self.text(text)));
+    }
+
+    pub(crate) fn set_time(&mut self, path: &[&str], unix_seconds: i64) {
+        let time = Timestamp::from_second(unix_seconds).unwrap_or_default();
+        let leaf = match self.encoding {
+            Encoding::Json => self.text(&time.to_string()),
+            // The fields are the seconds and the nanoseconds.
+            Encoding::Protobuf { .. } => Tree::Bytes(encode(&[
+                (1, Wire::Number(unix_seconds.cast_unsigned())),
+                (2, Wire::Number(0)),
+            ])),
+        };
+        self.set(path, Some(leaf));
+    }
+
+    /// Returns a text as this object stores it.
+    pub(crate) fn text(&self, text: &str) -> Tree {
         let stored = match self.encoding {
             Encoding::Json => serde_json::Value::from(text).to_string(),
             Encoding::Protobuf { .. } => text.to_owned(),
         };
-        self.set(path, Some(Tree::Bytes(stored.into_bytes())));
+        Tree::Bytes(stored.into_bytes())
+    }
+
+    /// Returns a copy of the items of a list. An absent list has none.
+    pub(crate) fn items(&self, path: &[&str]) -> Vec<Tree> {
+        self.get(path).map(|list| list.items().to_vec()).unwrap_or_default()
     }
 
     /// Takes back the change from `before` to `after`: see [`Tree::revert`]. The error is the name of the conflicting field.

@@ -49,7 +49,34 @@ impl Tree {
         Ok(())
     }
 
-    fn items(&self) -> &[Self] {
+    /// Replaces a text in all names and leaves. Does nothing unless both texts have the same length, because a leaf of protobuf
+    /// can contain its own length.
+    pub(crate) fn replace_text(&mut self, old: &str, new: &str) {
+        if old.len() != new.len() {
+            return;
+        }
+        match self {
+            Self::Number(_) => {}
+            Self::Bytes(bytes) => {
+                for start in 0..bytes.len() {
+                    if let Some(window) = bytes.get_mut(start..start + old.len())
+                        && window == old.as_bytes()
+                    {
+                        window.copy_from_slice(new.as_bytes());
+                    }
+                }
+            }
+            Self::List(items) => items.iter_mut().for_each(|item| item.replace_text(old, new)),
+            Self::Map(members) => {
+                for (name, mut member) in std::mem::take(members) {
+                    member.replace_text(old, new);
+                    members.insert(name.replace(old, new), member);
+                }
+            }
+        }
+    }
+
+    pub(super) fn items(&self) -> &[Self] {
         if let Self::List(items) = self { items } else { &[] }
     }
 

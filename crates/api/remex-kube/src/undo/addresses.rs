@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use super::facts::items;
 use super::read::Reader;
-use super::{Change, LeftOut};
+use super::{Change, LeftOut, Obstacle};
 use crate::object::{Draft, Tree};
 use crate::{ObjectId, Registry, Resource};
 
@@ -103,6 +103,10 @@ struct Move {
 
 /// Compares the addresses that a Service has now with those that it will have. Other kinds have no addresses.
 fn moves(change: &Change) -> Vec<Move> {
+    // The API server releases the addresses when it removes the Service.
+    if change.requests_deletion() {
+        return Vec::new();
+    }
     let none = BTreeSet::new();
     let old = change.current.as_ref().map_or(&none, |service| &service.addresses);
     // An undo writes the earlier version, so that is the new one.
@@ -144,11 +148,7 @@ pub(super) async fn conflicts(
             }
         }
         if !reasons.is_empty() {
-            conflicts.push(LeftOut {
-                id: change.id.clone(),
-                reason: reasons.join("; "),
-                is_conflict: true,
-            });
+            conflicts.push(LeftOut::new(&change.id, reasons.join("; "), Obstacle::Conflict));
         }
     }
     Ok(conflicts)

@@ -1,4 +1,4 @@
-//! [`Change`]: what an undo does with one object.
+//! [`Change`]: one row in the list of an undo.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ pub enum Action {
     Change,
     /// The object did not exist yet.
     Delete,
-    /// The object is deleted, or is being deleted.
+    /// The object is deleted, is being deleted, or is about to be.
     Restore,
 }
 
@@ -51,6 +51,10 @@ pub struct Change {
     pub(super) holder: Option<ObjectId>,
     /// Whether this is a Pod that its kubelet is stopping. It can return only after it has gone.
     pub(super) is_stopping: bool,
+    /// Whether the object is still intact, but Kubernetes is about to delete it because of its container or its owner.
+    pub(super) is_doomed: bool,
+    /// Whether a controller makes the object again when it is needed, so that the undo is complete without it.
+    pub(super) is_replaceable: bool,
 }
 
 impl Change {
@@ -70,6 +74,8 @@ impl Change {
             uses: Vec::new(),
             holder: None,
             is_stopping: false,
+            is_doomed: false,
+            is_replaceable: false,
         }
     }
 
@@ -81,6 +87,7 @@ impl Change {
             (Some(current), Some(earlier)) if current.is_deleting && !earlier.is_deleting => {
                 Action::Restore
             }
+            (Some(_), Some(_)) if self.is_doomed => Action::Restore,
             (Some(_), Some(_)) => Action::Change,
         }
     }
@@ -103,7 +110,17 @@ impl Change {
 
     /// Returns whether the object still exists, and only loses its `deletionTimestamp`.
     pub(super) fn cancels_deletion(&self) -> bool {
-        self.current.is_some() && self.action() == Action::Restore
+        self.current.is_some() && self.action() == Action::Restore && !self.is_doomed
+    }
+
+    /// Returns whether the object only gets a `deletionTimestamp`, and Kubernetes removes it after its cleanup.
+    pub(super) fn requests_deletion(&self) -> bool {
+        self.earlier.is_none() && self.version().needs_cleanup
+    }
+
+    /// Returns whether the object is deleted, or gets an earlier `deletionTimestamp` back.
+    pub(super) fn ends_object(&self) -> bool {
+        self.current.is_some() && self.earlier.as_ref().is_none_or(|earlier| earlier.is_deleting)
     }
 
     /// Returns whether the object is data that returns before its owners.

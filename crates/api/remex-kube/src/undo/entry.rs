@@ -1,233 +1,320 @@
-//! Finds what `remex kube undo REVISION` takes back: the objects of one revision, and the moment before it.
+//! Finds what `remex kube undo REVISION` takes back. Such a revision of `remex kube log` is an *entry*.
 //!
-//! The consequences need no search here. The planner restores what was deleted because of an object, and the controllers take
-//! back a rollout. But one command of a user can have several entries, and taking back only one of them would do harm:
+//! One command can have many revisions, and the undo never guesses where it began:
 //!
-//! - An operation of Helm is taken back as a whole, because Helm's records must agree with the objects.
-//! - `kubectl delete -f` may have deleted a claim just before its StatefulSet. The planner gets these earlier deletions, and
-//!   restores those that the object needs.
-//!
-//! An *entry* is a revision in the output of `remex kube log`. The *goal* is the input of the planner: the selected objects and the
-//! earlier revision. A *record* of Helm is the Secret or ConfigMap in which Helm stores one version of a release.
+//! - An undo has a journal of its writes.
+//! - Helm writes a *record* before and after its objects. If the records do not show both ends, the undo is refused.
+//! - `kubectl delete -f` records nothing. So the deletions of the same moments are only named, unless an object needs them.
 
 use std::collections::BTreeMap;
+use std::time::{Duration, UNIX_EPOCH};
 
 use remex_model::{
-    Consistency, Error, ErrorCode, HistoryPosition, KeyRange, PastChange, ReadHistory, Revision,
+    Consistency, Error, ErrorCode, HistoryPosition, Moment, PastChange, ReadHistory, Revision,
 };
-use remex_ops::Call;
+use remex_ops::{Call, compute, history};
 
 use super::facts::Version;
-use super::plan::Goal;
-use super::read::{Reader, Source, unless};
-use super::{Options, check_selection, history_range, newest_revision};
-use crate::{ObjectId, Part, Registry, Release, Selector};
+use super::plan::{Goal, Span};
+use super::read::deletions::SAME_COMMAND_MS;
+use super::read::{Reader, Source, before, unless};
+use super::{check_selection, history_range};
+use crate::changes::manager;
+use crate::journal::{Journal, Mark};
+use crate::{ObjectId, Part, Release};
 
 /// The API server writes one object in a revision. Only commands of Remex, such as `revert`, write more.
 const OBJECTS_MAX: usize = 1000;
-/// Deletions at most this long before an entry count as part of the same command.
-const SAME_COMMAND_MS: u64 = 10_000;
-/// The record of an operation changes only a few times afterward.
-const RECORD_VERSIONS_MAX: usize = 16;
+/// Other deletions are searched this long before and after an entry.
+const SEARCHED_MS: u64 = 5 * 60 * 1000;
 
-/// Returns the goal of the undo, and the newest revision.
-pub(super) async fn find_goal(
+/// Gives a goal the objects and the moment of an entry. Nothing after `newest` is read, so the result stays the same.
+pub(super) async fn complete(
     call: &Call,
-    selector: &Selector,
+    goal: &mut Goal,
     revision: Revision,
-    options: Options,
-) -> Result<(Goal, Revision), Error> {
-    let registry = &selector.registry;
-    let exceptions = Selector {
-        registry: registry.clone(),
-        except: selector.except.clone(),
-        ..Selector::default()
-    };
-    let selection = exceptions.resolve(call, Consistency::Linearizable).await?;
-    let newest = newest_revision(call, history_range(&selection)).await?;
+    newest: Revision,
+) -> Result<(), Error> {
     if revision > newest {
         return Err(no_entry(format!(
             "revision {revision} does not exist yet; the newest one is {newest}"
         )));
     }
-    let call = &call.clone().with_follow_up(true);
+    let registry = &goal.requested.registry.clone();
     let mut reader = Reader::new(Source::Store(call), registry, newest);
-    let mut goal = Goal::new(selection, before(revision), options);
+    goal.selection = reader.selection_of_all(None);
+    goal.selection.excepted.clone_from(&goal.requested.excepted);
+    goal.entry = Some(revision);
+    goal.reversed = read_undo(call, &reader, revision).await?;
+    if let Some(first) = goal.reversed.values().map(|span| span.before).min() {
+        goal.to = first;
+        return Ok(());
+    }
 
-    let changes = read_changes(call, registry, revision, revision, 0).await?;
+    let changes = read_changes(call, &reader, revision).await?;
     let objects = Vec::from_iter(changes.iter().filter_map(|change| registry.parse(&change.key)));
     let Some(first) = objects.first() else {
         // Without this read, a revision from before the history would look like one without objects.
         reader.read(&ObjectId::namespace("default"), goal.to.max(Revision(1))).await?;
         return Err(no_entry(format!(
-            "revision {revision} has changed no object under {}",
+            "revision {revision} has changed no object under {} whose history is still stored",
             registry.prefix()
         )));
     };
+    let old = reader.read(first, goal.to).await?;
+    let new = reader.read(first, revision).await?;
+    if let Some(release) = old.iter().chain(&new).find_map(|version| version.release.clone()) {
+        let is_named =
+            goal.requested.parts.iter().any(|part| part.name.is_some() && part.contains(first));
+        let author = Author::of(old.as_ref(), new.as_ref()).await?;
+        match Box::pin(find_operation(&mut reader, &release, revision)).await? {
+            Operation::Known { start, end } => {
+                goal.selection.release = Some(release);
+                goal.to = before(start);
+                goal.entry = end;
+                return Ok(());
+            }
+            _ if is_named || author == Author::Other => {}
+            Operation::None if author == Author::Unknown => {}
+            Operation::None | Operation::Unknown => {
+                return Err(unknown_extent(&release, first, revision));
+            }
+        }
+    }
+    if new.is_none_or(|version| version.is_deleting)
+        && let Some(time_ms) = changes.first().and_then(|change| change.time_ms)
+    {
+        goal.deleted_together = Box::pin(find_series(call, &reader, revision, time_ms)).await?;
+    }
+    goal.selection.parts = objects.iter().map(Part::of_object).collect();
+    check_selection(&goal.selection)
+}
+
+/// If an undo has written a revision, returns all objects of that undo.
+async fn read_undo(
+    call: &Call,
+    reader: &Reader<'_>,
+    revision: Revision,
+) -> Result<BTreeMap<ObjectId, Span>, Error> {
+    let mut spans = BTreeMap::new();
+    // If the mark is forbidden or compacted, the log does not show the revision as an undo either.
+    let change = reader.source.last_change(&reader.registry.undo_mark(), revision).await;
+    let change =
+        unless(ErrorCode::Denied, change)?.flatten().filter(|change| change.revision == revision);
+    let Some(mark) = change.and_then(|change| Mark::decode(&change.record?)) else {
+        return Ok(spans);
+    };
+    let journal = Journal::read(call, reader.registry, mark.undo, reader.at).await?;
+    if journal.is_cut_short {
+        let detail =
+            format!("revision {revision} is part of an undo whose start is no longer stored");
+        return Err(Error::new(ErrorCode::Compacted, detail));
+    }
+    for write in journal.writes {
+        let first = Span { before: before(write.revision), after: write.revision };
+        spans.entry(write.id).or_insert(first).after = write.revision;
+    }
+    Ok(spans)
+}
+
+/// Returns the changes of one revision, as far as the caller may read them.
+async fn read_changes(
+    call: &Call,
+    reader: &Reader<'_>,
+    revision: Revision,
+) -> Result<Vec<PastChange>, Error> {
+    let mut ranges = Vec::new();
+    for range in
+        Box::pin(reader.selection_of_all(None).ranges(call, &[reader.at, revision])).await?
+    {
+        ranges.extend(reader.source.readable(range).await?);
+    }
+    let mut changes = Vec::new();
+    for range in ranges {
+        let mut read = ReadHistory::default();
+        read.range = range;
+        read.from = Some(revision);
+        read.start = Some(HistoryPosition { revision, after: None });
+        read.limit = OBJECTS_MAX;
+        read.keys_only = true;
+        while read.start.is_some() && changes.len() < OBJECTS_MAX {
+            let page = call.history(read.clone(), Consistency::Stale).await?;
+            read.start = page.next;
+            changes.extend(page.changes);
+        }
+    }
     if changes.len() >= OBJECTS_MAX {
         let detail = format!("revision {revision} has changed {OBJECTS_MAX} keys or more");
         return Err(Error::new(ErrorCode::RequestTooLarge, detail)
             .hint("select a namespace, and undo it to the revision before"));
     }
-    let old = reader.read(first, goal.to).await?;
-    let new = reader.read(first, revision).await?;
-
-    // If Helm has made the change, the goal is its whole operation on the release.
-    if let Some(release) = old.iter().chain(&new).find_map(|version| version.release.clone())
-        && let Some(operation) = Box::pin(find_operation(&mut reader, &release, revision)).await?
-    {
-        goal.selection.release = Some(release);
-        goal.to = before(operation.start);
-        // The planner keeps what has changed after `entry`. Without one, the objects get their whole state at `to`.
-        goal.entry = operation.end;
-        return Ok((goal, newest));
-    }
-    // Only an undo removes a `deletionTimestamp`. To take that back, the object must get it again.
-    if let (Some(old), Some(new)) = (&old, &new) {
-        goal.options.keeps_deleting |= old.is_deleting && !new.is_deleting;
-    }
-    // The entry is a deletion, so the same command may have deleted other objects just before.
-    if new.is_none_or(|version| version.is_deleting)
-        && let Some(time_ms) = changes.first().and_then(|change| change.time_ms)
-    {
-        goal.deleted_before =
-            find_deletions(call, registry, goal.to, time_ms.saturating_sub(SAME_COMMAND_MS))
-                .await?;
-    }
-    goal.selection.parts = objects.iter().map(Part::of_object).collect();
-    check_selection(&goal.selection)?;
-    goal.entry = Some(revision);
-    Ok((goal, newest))
-}
-
-fn before(revision: Revision) -> Revision {
-    Revision(revision.get().saturating_sub(1))
-}
-
-/// Returns the objects that were deleted since a time and up to a revision, each with a revision at which it still existed.
-async fn find_deletions(
-    call: &Call,
-    registry: &Registry,
-    last: Revision,
-    since_ms: u64,
-) -> Result<BTreeMap<ObjectId, Revision>, Error> {
-    let mut deletions = BTreeMap::new();
-    for change in read_changes(call, registry, Revision(1), last, since_ms).await? {
-        if change.record.is_none()
-            && let Some(id) = registry.parse(&change.key)
-        {
-            // The newest deletion comes first, and counts.
-            deletions.entry(id).or_insert(before(change.revision));
-        }
-    }
-    Ok(deletions)
-}
-
-/// Returns the changes between two revisions that are not older than a time, as far as the caller may read them. It stops
-/// after [`OBJECTS_MAX`] changes in each range that it reads.
-async fn read_changes(
-    call: &Call,
-    registry: &Registry,
-    first: Revision,
-    last: Revision,
-    since_ms: u64,
-) -> Result<Vec<PastChange>, Error> {
-    let readable = Source::Store(call).readable(registry.range()).await?;
-    // The expendable folders (events, leases and Nodes) can have shorter histories than the ranges between them, so each
-    // of these ranges needs a read of its own.
-    let parts: Vec<KeyRange> =
-        readable.iter().flat_map(|range| registry.split(range)).map(|(_, part)| part).collect();
-    let mut changes = Vec::new();
-    for range in parts {
-        let mut read = ReadHistory::default();
-        read.range = range;
-        read.from = Some(first);
-        read.start = Some(HistoryPosition { revision: last, after: None });
-        read.limit = OBJECTS_MAX;
-        read.keys_only = true;
-        let end = changes.len() + OBJECTS_MAX;
-        while read.start.is_some() && changes.len() < end {
-            let page = call.history(read.clone(), Consistency::Stale).await?;
-            let is_recent = |change: &PastChange| change.time_ms.unwrap_or(0) >= since_ms;
-            read.start = if page.changes.iter().all(is_recent) { page.next } else { None };
-            changes.extend(page.changes.into_iter().filter(is_recent));
-        }
-    }
     Ok(changes)
 }
 
-/// The revisions of one command of Helm.
-struct Operation {
-    start: Revision,
-    /// `None` for `helm uninstall`, after which the release has no later changes to keep.
-    end: Option<Revision>,
+/// Returns the objects whose deletions form a series with the entry, each with the last revision at which it was intact.
+async fn find_series(
+    call: &Call,
+    reader: &Reader<'_>,
+    revision: Revision,
+    time_ms: u64,
+) -> Result<BTreeMap<ObjectId, Revision>, Error> {
+    let all = reader.selection_of_all(None);
+    let range = history_range(&all);
+    let at = |time_ms| Moment::Time(UNIX_EPOCH + Duration::from_millis(time_ms));
+    // A time before the history or in the future has no revision, and the search then goes to that end of the history.
+    let first =
+        history::resolve(call, &range, at(time_ms.saturating_sub(SEARCHED_MS)), Consistency::Stale)
+            .await;
+    let last =
+        history::resolve(call, &range, at(time_ms.saturating_add(SEARCHED_MS)), Consistency::Stale)
+            .await;
+    let earlier = [first.unwrap_or(Revision(1)), revision];
+    let later = [revision, last.unwrap_or(reader.at).clamp(revision, reader.at)];
+
+    let mut series = BTreeMap::new();
+    for period in [later, earlier] {
+        let mut deletions = reader
+            .deletions(std::slice::from_ref(&all), period, |role| !role.follows_service())
+            .await?;
+        deletions.sort_by_key(|deletion| deletion.time_ms.abs_diff(time_ms));
+        let mut reached_ms = 0;
+        for deletion in deletions {
+            let distance_ms = deletion.time_ms.abs_diff(time_ms);
+            if distance_ms - reached_ms > SAME_COMMAND_MS {
+                break;
+            }
+            reached_ms = distance_ms;
+            series.insert(deletion.last.id, deletion.last.at);
+        }
+    }
+    Ok(series)
 }
 
-/// Returns the operation to which a revision belongs.
-///
+/// Who has changed an object of a release.
+#[derive(PartialEq, Eq)]
+enum Author {
+    Helm,
+    Other,
+    /// Kubernetes records no manager for a deletion, and a tool that embeds Helm has a name of its own.
+    Unknown,
+}
+
+impl Author {
+    async fn of(old: Option<&Version>, new: Option<&Version>) -> Result<Self, Error> {
+        let old = old.map(|version| version.bytes().clone());
+        let Some(new) = new.map(|version| version.bytes().clone()) else {
+            return Ok(Self::Unknown);
+        };
+        compute(move || {
+            let installer = manager::between(None, old.as_ref().unwrap_or(&new));
+            match manager::between(old.as_deref(), &new) {
+                Some(name) if name.to_lowercase().contains("helm") => Self::Helm,
+                Some(name) if name.starts_with("kubectl") || Some(&name) != installer.as_ref() => {
+                    Self::Other
+                }
+                _ => Self::Unknown,
+            }
+        })
+        .await
+    }
+}
+
+/// Whether a command of Helm was running at a revision.
+enum Operation {
+    /// `end` is `None` for `helm uninstall`, after which the release has no later changes to keep.
+    Known {
+        start: Revision,
+        end: Option<Revision>,
+    },
+    None,
+    Unknown,
+}
+
 /// Helm first gives a record the label `status: uninstalling`, or creates one with a status such as `pending-upgrade`. It then
 /// writes the objects, and at last changes or deletes this record.
 async fn find_operation(
     reader: &mut Reader<'_>,
     release: &Release,
     revision: Revision,
-) -> Result<Option<Operation>, Error> {
+) -> Result<Operation, Error> {
+    let mut operation = Operation::None;
     // The revision can be the first or the last one of the operation.
     for at in [revision, before(revision)] {
-        // A caller who may not read Secrets gets the undo of the one object.
-        let records = unless(ErrorCode::Denied, reader.records_of(release, at).await)?;
-        for id in records.unwrap_or_default() {
-            let Some(version) = reader.read(&id, at).await? else { continue };
-            let status = version.labels["status"].as_str().unwrap_or_default();
-            let start = version.record.mod_revision;
-            if status == "uninstalling" {
-                return Ok(Some(Operation { start, end: None }));
-            }
-            if status.starts_with("pending-")
-                && let Some(end) = find_next_change(reader, &version).await?
-            {
-                refuse_later_operation(reader, release, end).await?;
-                return Ok(Some(Operation { start, end: Some(end) }));
-            }
+        let Some(records) = unless(ErrorCode::Denied, reader.records_of(release, at).await)? else {
+            return Ok(Operation::Unknown);
+        };
+        // The names differ only in their numbers, and Helm works on the highest one.
+        let Some(id) = records.iter().max_by_key(|id| (id.name.len(), &id.name)) else { continue };
+        let Some(record) = reader.read(id, at).await? else { continue };
+        let start = record.record.mod_revision;
+        let end = find_next_change(reader, &record).await?;
+        let status = record.labels["status"].as_str().unwrap_or_default();
+        let is_pending = status.starts_with("pending-");
+        if status == "uninstalling" {
+            return Ok(Operation::Known { start, end: None });
+        }
+        if is_pending && end.is_some() {
+            refuse_later_operation(reader, release, &records).await?;
+            return Ok(Operation::Known { start, end });
+        }
+        // Of an encrypted record, only the writes are visible. One that is created, completed and never touched again has two.
+        let is_at_rest = record.record.version == 2 && end.is_none();
+        if is_pending || (!record.is_readable() && !is_at_rest) {
+            operation = Operation::Unknown;
         }
     }
-    Ok(None)
+    Ok(operation)
 }
 
-/// Returns the revision that has replaced a version. `None` if Helm is still at work, or was killed.
+/// Returns the revision that has replaced a version.
 async fn find_next_change(
     reader: &Reader<'_>,
     version: &Version,
 ) -> Result<Option<Revision>, Error> {
     let key = reader.registry.key(&version.id);
     let mut next = None;
-    let mut at = reader.at;
-    for _ in 0..RECORD_VERSIONS_MAX {
-        match reader.source.last_change(&key, at).await? {
-            Some(change) if change.revision > version.record.mod_revision => {
-                next = Some(change.revision);
-                at = before(change.revision);
-            }
-            _ => break,
-        }
+    while let Some(change) = reader.source.last_change(&key, next.map_or(reader.at, before)).await?
+        && change.revision > version.record.mod_revision
+    {
+        next = Some(change.revision);
     }
     Ok(next)
 }
 
-/// Fails if the release has gained a record since the revision `end`. Helm numbers its versions, so it cannot lose one in the middle.
+/// Fails if the release has gained a record since it had the `earlier` ones. Helm cannot lose a version in the middle.
 async fn refuse_later_operation(
     reader: &mut Reader<'_>,
     release: &Release,
-    end: Revision,
+    earlier: &[ObjectId],
 ) -> Result<(), Error> {
-    let earlier = reader.records_of(release, end).await?;
     let current = reader.records_of(release, reader.at).await?;
     let Some(later) = current.iter().find(|id| !earlier.contains(id)) else { return Ok(()) };
     let detail = format!(
         "cannot undo: Helm has changed the release {} again, as {later} shows",
         release.name
     );
-    Err(Error::new(ErrorCode::Conflict, detail).hint("select the release, and undo it to a moment"))
+    Err(Error::new(ErrorCode::Conflict, detail).hint(hint_for_release(release)))
+}
+
+fn unknown_extent(release: &Release, id: &ObjectId, revision: Revision) -> Error {
+    let detail = format!(
+        "cannot undo: revision {revision} may be one step of a Helm command on the release {}, whose extent is unknown, \
+         because its record is encrypted, unfinished or not visible",
+        release.name
+    );
+    let hint = format!(
+        "{}; or name {id} after the revision to undo only this object",
+        hint_for_release(release)
+    );
+    Error::new(ErrorCode::Conflict, detail).hint(hint)
+}
+
+fn hint_for_release(release: &Release) -> String {
+    let namespace = release.namespace.as_deref().unwrap_or_default();
+    format!(
+        "replace the revision with -n {namespace} --release {}, and add --to with a moment before the Helm command",
+        release.name
+    )
 }
 
 fn no_entry(detail: String) -> Error {

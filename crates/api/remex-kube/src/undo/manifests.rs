@@ -7,23 +7,19 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use remex_model::{Error, ErrorCode};
-use remex_ops::{Call, compute};
+use remex_ops::compute;
 use serde_json::{Value, json};
 
 use super::facts::{Role, Version, automatic};
-use super::pods::is_safe_in_a_shell;
-use super::read::{Reader, Source};
 use super::warnings::{Warning, Warnings};
-use super::{Action, Change, Plan};
+use super::{Action, Change, LeftOut, Obstacle, Plan};
 use crate::object::LAST_APPLIED;
-use crate::to_yaml;
+use crate::{Object, to_yaml};
 
 /// Maximum size of the YAML.
 const YAML_BYTES_MAX: usize = 64 << 20;
 /// `kubectl apply` copies an object into an annotation, and the API server allows no more.
 const ANNOTATIONS_BYTES_MAX: usize = 256 << 10;
-/// Maximum number of sentences about deletions.
-const DELETIONS_MAX: usize = 100;
 
 /// The fields and the annotations that Kubernetes or `kubectl` sets, and that a manifest therefore omits.
 const ASSIGNED_METADATA: [&str; 8] = [
@@ -54,6 +50,8 @@ pub struct Manifests {
     pub yaml: String,
     /// Their number.
     pub count: usize,
+    /// The rows that applying the manifests does not carry out.
+    pub left_out: Vec<LeftOut>,
     /// What `kubectl apply` cannot do.
     pub warnings: Vec<String>,
 }
@@ -63,26 +61,9 @@ impl Plan {
     /// A masked Secret would replace the real values, so without `shows_secrets` the Secrets are left out.
     ///
     /// # Errors
-    /// [`ErrorCode::RequestTooLarge`] if the YAML is too large. See also [`Call::get`].
-    pub async fn manifests(&self, call: &Call, shows_secrets: bool) -> Result<Manifests, Error> {
-        // The `attachments` of a claim are its volume.
-        let mut changes = self.changes.clone();
-        // A released volume still names the UID of its old claim, so it needs a manifest although it has not changed.
-        let call = call.clone().with_follow_up(true);
-        let registry = &self.selection.registry;
-        let mut reader = Reader::new(Source::Store(&call), registry, self.revision);
-        let planned = BTreeSet::from_iter(self.changes.iter().map(|change| &change.id));
-        let claims = self
-            .changes
-            .iter()
-            .filter(|change| change.role() == Role::Claim && change.current.is_none());
-        for id in claims.flat_map(|claim| claim.version().attachments()) {
-            if let Some(volume) = reader.get(&id).await?
-                && !planned.contains(&id)
-            {
-                changes.push(Change::new(&id, registry, Some(volume.clone()), Some(volume)));
-            }
-        }
+    /// [`ErrorCode::RequestTooLarge`] if the YAML is too large, and [`ErrorCode::BadRequest`] if a field has no known name.
+    pub async fn manifests(&self, shows_secrets: bool) -> Result<Manifests, Error> {
+        let changes = self.changes.clone();
         compute(move || write_manifests(changes, shows_secrets)).await?
     }
 }
@@ -97,16 +78,20 @@ fn write_manifests(mut changes: Vec<Change>, shows_secrets: bool) -> Result<Mani
     let rebound = BTreeSet::from_iter(new_claims.flat_map(|claim| claim.version().attachments()));
     let mut manifests = Manifests::default();
     let mut warnings = Warnings::default();
-    let mut deletions = Vec::new();
     for change in &changes {
-        if change.action() == Action::Delete {
-            deletions.push(describe_deletion(change));
-            continue;
-        }
         if let Some(reason) = find_obstacle(change, shows_secrets) {
             warnings.add(Warning::LeftOut(reason.to_owned()), &change.id);
+            // Nothing is missing without a finished Job.
+            if change.version().outcome.is_none() {
+                manifests.left_out.push(LeftOut::new(&change.id, reason, Obstacle::Harm));
+            }
             continue;
         }
+        change
+            .current
+            .iter()
+            .chain(&change.earlier)
+            .try_for_each(|version| check_names(version))?;
         let mut manifest = to_manifest(change.version(), change);
         if rebound.contains(&change.id)
             && let Some(Value::Object(claim)) = manifest.pointer_mut("/spec/claimRef")
@@ -115,6 +100,13 @@ fn write_manifests(mut changes: Vec<Change>, shows_secrets: bool) -> Result<Mani
             claim.insert("resourceVersion".to_owned(), Value::Null);
         }
         for warning in adapt_to_current(&mut manifest, change) {
+            if matches!(warning, Warning::StillDeleting | Warning::NeedsRecreation) {
+                manifests.left_out.push(LeftOut::new(
+                    &change.id,
+                    "kubectl cannot apply it while the object exists",
+                    Obstacle::Harm,
+                ));
+            }
             warnings.add(warning, &change.id);
         }
         let yaml = to_yaml(&manifest);
@@ -131,12 +123,22 @@ fn write_manifests(mut changes: Vec<Change>, shows_secrets: bool) -> Result<Mani
         }
     }
     manifests.warnings = warnings.describe();
-    if deletions.len() > DELETIONS_MAX {
-        let others = deletions.split_off(DELETIONS_MAX).len();
-        deletions.push(format!("and {others} more objects to delete, which a dry run lists"));
-    }
-    manifests.warnings.extend(deletions);
     Ok(manifests)
+}
+
+/// `kubectl` would refuse or drop a field that has only its number.
+fn check_names(version: &Version) -> Result<(), Error> {
+    let Some(field) = Object::decode(version.bytes()).and_then(|object| object.unnamed_field())
+    else {
+        return Ok(());
+    };
+    let detail = format!(
+        "{} has the field {field} of a newer Kubernetes, whose name is unknown to this release",
+        version.id.describe()
+    );
+    Err(Error::new(ErrorCode::BadRequest, detail).hint(
+        "undo without --manifests, which keeps all fields, or leave the object out with --except",
+    ))
 }
 
 /// Makes a manifest fit the object that `kubectl` will find, and returns what it cannot do.
@@ -219,6 +221,9 @@ fn rank(role: Role) -> u8 {
 
 /// Returns why an object gets no manifest.
 fn find_obstacle(change: &Change, shows_secrets: bool) -> Option<&'static str> {
+    if change.action() == Action::Delete {
+        return Some("it is newer, and a manifest cannot remove an object");
+    }
     if change.role() == Role::Secret && !shows_secrets {
         return Some(
             "its values would be visible; write to a file or a pipe, or add --show-secrets",
@@ -301,15 +306,4 @@ fn remove_newer_fields(manifest: &mut Value, current: &Value) -> bool {
         _ => {}
     }
     keeps_items
-}
-
-fn describe_deletion(change: &Change) -> String {
-    let id = &change.id;
-    let mut words = vec![id.to_string()];
-    words.extend(id.namespace.clone());
-    let mut sentence = format!("{} is newer, and a manifest cannot delete it", id.describe());
-    if words.iter().all(|word| is_safe_in_a_shell(word)) {
-        sentence.push_str(&format!(": kubectl delete {}", words.join(" -n ")));
-    }
-    sentence
 }

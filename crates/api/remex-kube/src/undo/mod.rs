@@ -1,12 +1,11 @@
 //! Gives objects their earlier state while the API server and the controllers run, so that the application works again.
 //!
-//! An undo has three steps, and a preview is the first one alone:
+//! An undo is a list, the [`Plan`]. Each row has an object, the version that it must have now, and the version that it gets.
+//! [`Undo::plan`] makes the list, and has all rules of Kubernetes. Everything else only reads it:
 //!
-//! 1. [`Undo::plan`] compares two moments. `plan` decides which objects to write and which to leave out, from the `facts` that
-//!    `read` provides. `entry` finds the objects and the moment if the user has named only a revision.
-//! 2. [`Writer`] applies the changes one by one, in an order in which the controllers do not work against them.
-//!    [`Plan::manifests`] is the alternative that leaves the writing to `kubectl`.
-//! 3. [`readiness()`] reports whether the workloads run.
+//! - A preview shows it, and [`Plan::manifests`] prints it for `kubectl`.
+//! - [`Writer`] writes its rows and no other object, and keeps a journal from which a later undo reverses them.
+//! - [`Plan::find_missing`] compares it with the store afterward, and [`readiness()`] reports whether its workloads run.
 //!
 //! Terms:
 //! - An *entry* is a revision in the output of `remex kube log`, and has nothing to do with the Raft log.
@@ -33,13 +32,14 @@
 //!   keeps nothing between requests.
 //! - Each write has the condition that its object is still as it was read. An object that already has its earlier state is skipped,
 //!   so a repeated request completes an interrupted one.
-//! - A deleted object returns with its UID, so that references to it are valid again.
+//! - A claim, a volume or a container is deleted only if the user has written its kind, also where Kubernetes would do it.
 //! - An object that would do harm is left out, and the plan names it with the reason.
 //!
 //! An undo is not atomic, because the controllers must see some objects before others.
 
 mod addresses;
 mod change;
+mod check;
 mod entry;
 mod facts;
 mod manifests;
@@ -52,25 +52,22 @@ mod tests;
 mod warnings;
 mod write;
 
-use std::time::Duration;
-
 use remex_model::{Consistency, Error, ErrorCode, Key, KeyRange, List, Moment, Revision};
 use remex_ops::{Call, compute, history};
 
 pub use self::change::{Action, Change};
+pub use self::check::Missing;
 use self::facts::Role;
+use self::facts::uid::stable_hash;
 pub use self::manifests::Manifests;
-pub use self::plan::LeftOut;
 use self::plan::{Goal, Planner};
+pub use self::plan::{LeftOut, Obstacle};
 pub use self::read::Backup;
 pub use self::read::backup::{Extract, extract};
-use self::read::{Reader, Source, backup};
+use self::read::{Reader, Source, backup, before};
 pub use self::readiness::{ObjectReadiness, Readiness, readiness};
 pub use self::write::{Writer, Written};
 use crate::{Object, ObjectDifference, ObjectId, Selection, Selector, View};
-
-/// Maximum length of a chain of owners that is followed. References can form a cycle.
-const OWNER_LEVELS_MAX: usize = 8;
 
 /// [`Plan::differences`] ends after this number of objects, or after this size.
 const DIFFERENCES_MAX: usize = 50;
@@ -108,7 +105,7 @@ pub enum Target {
     },
     /// One entry of the log, with its consequences.
     Entry {
-        /// Only its registry and its exceptions count.
+        /// It restricts the objects of the entry.
         selector: Selector,
         /// The revision of the entry.
         revision: Revision,
@@ -150,8 +147,8 @@ pub struct Plan {
     /// The objects that the request names.
     pub selection: Selection,
     options: Options,
-    /// The time that the garbage collector may still need for the deletion.
-    collector_delay: Duration,
+    /// The changes in the order of their writes, with a pause after each group.
+    waves: Vec<Vec<Change>>,
 }
 
 impl Target {
@@ -183,8 +180,7 @@ impl Undo {
     }
 
     async fn plan_changes(&self, call: &Call) -> Result<Plan, Error> {
-        let (goal, newest) = Box::pin(self.find_goal(call)).await?;
-        let revision = self.if_revision.unwrap_or(newest);
+        let (goal, revision) = Box::pin(self.find_goal(call)).await?;
         // All further reads belong to this request, and count only once for a quota.
         let call = &call.clone().with_follow_up(true);
         let registry = &goal.selection.registry;
@@ -194,8 +190,9 @@ impl Undo {
         };
         let current = Reader::new(Source::Store(call), registry, revision);
         let mut earlier = Reader::new(source, registry, goal.to);
-        earlier.skips_deletions = !goal.options.keeps_deleting;
-        earlier.deleted_before.clone_from(&goal.deleted_before);
+        earlier.skips_deletions = !goal.options.keeps_deleting && goal.reversed.is_empty();
+        earlier.deleted_before.clone_from(&goal.deleted_together);
+        earlier.deleted_before.retain(|_, intact_at| *intact_at < goal.to);
         let mut planned = Box::pin(Planner::new(&goal, current, earlier).run()).await?;
 
         let changes = &mut planned.changes;
@@ -205,7 +202,8 @@ impl Undo {
         let history_since = matches!(source, Source::Store(_)).then_some(goal.to);
         let affected =
             Box::pin(pods::find_affected(call, registry, changes, history_since, revision)).await?;
-        let collector_delay = write::collector_delay(call, changes, revision).await?;
+        let unordered = changes.clone();
+        let waves = compute(move || plan::order::waves(&unordered)).await?;
         // A derived object has no manifest.
         let is_written =
             |change: &&Change| !goal.options.is_for_kubectl || !change.version().is_derived();
@@ -213,7 +211,10 @@ impl Undo {
         let mut warnings = planned.warnings.describe();
         warnings.extend(affected.warnings);
         if !goal.options.is_for_kubectl && !changes.is_empty() {
-            warnings.extend(warnings::of_direct_writes(collector_delay));
+            warnings.push(warnings::DIRECT_WRITES.to_owned());
+            if !write::can_keep_journal(call, registry).await? {
+                warnings.push(warnings::without_journal(registry));
+            }
         }
         Ok(Plan {
             to: goal.to,
@@ -225,11 +226,11 @@ impl Undo {
             pods_to_restart: affected.pods_to_restart,
             selection: goal.selection.clone(),
             options: goal.options,
-            collector_delay,
+            waves,
         })
     }
 
-    /// Returns the objects and the earlier revision, together with the newest revision.
+    /// Returns the objects and the earlier revision, together with the revision that stands for the present.
     async fn find_goal(&self, call: &Call) -> Result<(Goal, Revision), Error> {
         let options = self.options;
         let follow_up = call.clone().with_follow_up(true);
@@ -242,7 +243,16 @@ impl Undo {
                 (backup::resolve(extract, *to, selector).await?, Moment::Revision(to.get()))
             }
             Target::Entry { selector, revision } => {
-                return entry::find_goal(call, selector, *revision, options).await;
+                let mut requested = selector.resolve(call, Consistency::Linearizable).await?;
+                // The entry has its namespace, so a name without `-n` does not mean `default`.
+                if selector.namespace.is_none() {
+                    requested.parts.iter_mut().for_each(|part| part.namespace = None);
+                }
+                let newest = newest_revision(call, history_range(&requested)).await?;
+                let present = self.if_revision.unwrap_or(newest);
+                let mut goal = Goal::new(requested, before(*revision), options);
+                Box::pin(entry::complete(&follow_up, &mut goal, *revision, present)).await?;
+                return Ok((goal, present));
             }
         };
         check_selection(&selection)?;
@@ -253,7 +263,7 @@ impl Undo {
             Target::Backup { to, .. } => *to,
             _ => history::resolve(&follow_up, &range, moment, Consistency::Stale).await?,
         };
-        Ok((Goal::new(selection, to, options), newest))
+        Ok((Goal::new(selection, to, options), self.if_revision.unwrap_or(newest)))
     }
 }
 
@@ -290,6 +300,20 @@ impl Plan {
         self.changes.iter().any(Change::cancels_deletion)
     }
 
+    /// Returns a checksum of the objects and their actions, by which a request makes sure that it gets the list of its preview.
+    pub fn digest(&self) -> u32 {
+        let rows = self
+            .changes
+            .iter()
+            .flat_map(|change| [change.action().as_str().as_bytes(), change.key.as_bytes()]);
+        (stable_hash(rows.flatten().copied()) >> 32) as u32
+    }
+
+    /// Returns whether the user has accepted that an object is left out.
+    pub fn is_accepted(&self, object: &LeftOut) -> bool {
+        self.options.skips_conflicts && object.obstacle != Obstacle::Harm
+    }
+
     /// Returns the keys that the changes write.
     pub fn keys(&self) -> Vec<Key> {
         let mut keys = Vec::from_iter(self.changes.iter().map(|change| change.key.clone()));
@@ -324,7 +348,7 @@ fn check_selection(selection: &Selection) -> Result<(), Error> {
 
 /// Returns a range whose history is as long as that of the objects. That of the whole registry is shorter, because of events.
 fn history_range(selection: &Selection) -> KeyRange {
-    if let Some(part) = selection.parts.first() {
+    if let Some(part) = selection.parts.first().filter(|part| !part.is_implied) {
         return part.range(&selection.registry);
     }
     let namespace = selection.namespace.as_deref().unwrap_or("default");
@@ -349,5 +373,5 @@ fn refuse_conflicts(reasons: &[String]) -> Result<(), Error> {
         detail.push_str(&format!("; and {} more", others.len()));
     }
     Err(Error::new(ErrorCode::Conflict, detail)
-        .hint("delete the newer object with kubectl, or leave it out with `skip_conflicts`"))
+        .hint("keep the newer object, and undo only the others with `skip_conflicts`"))
 }

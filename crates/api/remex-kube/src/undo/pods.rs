@@ -13,7 +13,8 @@ use remex_ops::{Call, compute};
 use super::facts::workload::{self, Pod, rolls_out};
 use super::facts::{Role, Version};
 use super::read::Source;
-use super::{Action, Change, warnings};
+use super::warnings::{self, GUIDE};
+use super::{Action, Change};
 use crate::{ObjectId, Registry, Resource};
 
 /// A warning names at most this number of Pods.
@@ -44,7 +45,6 @@ enum Cause {
     /// With the path of the field.
     ImmutableField(String),
     NoRollout,
-    /// Deleting the Pods of a paused Deployment does not help, because the bad ReplicaSet would replace them.
     Paused,
     /// A StatefulSet waits for its broken Pod forever, even if the template that has broken it is gone.
     BrokenPod,
@@ -154,12 +154,12 @@ impl Running {
     ) -> Result<Self, Error> {
         let source = Source::Store(call);
         let range = registry.range_of(&Resource::new("", "pods"), Some(namespace));
-        let mut pods = source.decode_all(registry, range, at, Pod::decode).await?;
+        let mut pods = source.decode_all(registry, range, at, Pod::of).await?;
         pods.retain(Pod::is_alive);
         let mut workloads = Vec::new();
         for resource in workload::resources() {
             let range = registry.range_of(&resource, Some(namespace));
-            let all = source.decode_all(registry, range, at, Version::decode).await?;
+            let all = source.decode_all(registry, range, at, |version| version).await?;
             workloads.extend(all.into_iter().filter(should_become_ready));
         }
         Ok(Self { pods, workloads })
@@ -182,7 +182,10 @@ impl Running {
             }
         }
         let templates = Vec::from_iter(changes.iter().filter_map(TemplateChange::of));
-        for change in changes {
+        if is_revived && !self.workloads.is_empty() {
+            affected.warnings.push(self.describe_late_start());
+        }
+        for change in changes.iter().filter(|change| !change.is_doomed) {
             let Some((cause, mut pods)) = self.find_unreached(change, history_since) else {
                 continue;
             };
@@ -255,66 +258,49 @@ impl Running {
         Some((if is_immutable { Cause::ImmutableObject } else { Cause::ReadOnce }, pods))
     }
 
-    /// Returns the warning that tells the user to restart Pods because of the object `id`, with a command if possible.
-    fn describe_restart(&self, id: &ObjectId, cause: &Cause, pods: &[&Pod]) -> String {
-        let names = Vec::from_iter(pods.iter().map(|pod| pod.version.id.to_string()));
-        let mut sentence = format!(
-            "{id} {}; after the undo, restart {}",
-            cause.text(),
-            warnings::list(&names, NAMED_MAX)
+    /// A terminating namespace has refused the new Pods of these workloads, and their controllers do not try again.
+    fn describe_late_start(&self) -> String {
+        let names = Vec::from_iter(self.workloads.iter().map(|workload| workload.id.to_string()));
+        let command = rollout_command(
+            "restart",
+            self.workloads.iter().filter(|it| can_restart(it)).map(|it| &it.id),
         );
-        let namespace = id.namespace.as_deref().unwrap_or_default();
-        let command = match cause {
-            Cause::ImmutableObject => self.command_to_stop_and_start(namespace, pods),
-            Cause::Paused if is_safe_in_a_shell(&id.name) => {
-                Some(format!("kubectl rollout resume -n {namespace} {id}"))
-            }
-            Cause::Paused => None,
-            Cause::ReadOnce | Cause::ImmutableField(_) | Cause::NoRollout | Cause::BrokenPod => {
-                command_to_delete(namespace, pods)
-            }
-        };
-        if let Some(command) = command
-            && is_safe_in_a_shell(namespace)
-        {
-            sentence.push_str(&format!(", for example with: {command}"));
-        }
-        sentence
+        format!(
+            "{}: lost Pods can start late, by five minutes or more, because the namespace has refused them; see {GUIDE}#pods-do-not-start{}",
+            warnings::list(&names, NAMED_MAX),
+            command
+                .map(|command| format!(", or after the undo try: {command}"))
+                .unwrap_or_default()
+        )
     }
 
-    /// Returns a command that ends all these Pods before their successors start. `None` unless each of them can be scaled.
-    fn command_to_stop_and_start(&self, namespace: &str, pods: &[&Pod]) -> Option<String> {
-        if pods.len() > NAMED_MAX {
-            return None;
-        }
-        let can_scale = |workload: &&Version| {
-            matches!(workload.role(), Role::Deployment | Role::StatefulSet | Role::ReplicaSet)
+    /// Returns the warning about the Pods that keep the bad value of the object `id`.
+    fn describe_restart(&self, id: &ObjectId, cause: &Cause, pods: &[&Pod]) -> String {
+        let find_workload = |pod: &&Pod| {
+            self.workloads.iter().find(|it| pod.belongs_to(it) && can_restart(it)).map(|it| &it.id)
         };
-        let mut replicas = BTreeMap::new();
-        for pod in pods {
-            let workload = self
-                .workloads
-                .iter()
-                .filter(can_scale)
-                .find(|workload| pod.belongs_to(workload))?;
-            replicas
-                .entry(workload.id.to_string())
-                .or_insert_with(|| workload.json()["spec"]["replicas"].as_u64().unwrap_or(1));
-        }
+        let command = match cause {
+            Cause::Paused => rollout_command("resume", [id]),
+            Cause::ReadOnce => {
+                let workloads: Option<BTreeSet<_>> = pods.iter().map(find_workload).collect();
+                rollout_command("restart", workloads.unwrap_or_default())
+            }
+            // Here, only the deletion of Pods helps, and the user must judge what that loses.
+            Cause::ImmutableObject
+            | Cause::ImmutableField(_)
+            | Cause::NoRollout
+            | Cause::BrokenPod => None,
+        };
+        let remedy = match command {
+            Some(command) => format!(", for example with: {command}"),
+            None => format!("; see {GUIDE}#pods-keep-the-bad-value"),
+        };
         let names = Vec::from_iter(pods.iter().map(|pod| pod.version.id.to_string()));
-        if !replicas.keys().chain(&names).all(|word| is_safe_in_a_shell(word)) {
-            return None;
-        }
-        let scale = |workload: &String, count: u64| {
-            format!("kubectl scale -n {namespace} {workload} --replicas={count}")
-        };
-        let mut steps = Vec::from_iter(replicas.keys().map(|workload| scale(workload, 0)));
-        steps.push(format!(
-            "kubectl wait -n {namespace} --for=delete --timeout=5m {}",
-            names.join(" ")
-        ));
-        steps.extend(replicas.iter().map(|(workload, count)| scale(workload, *count)));
-        Some(steps.join(" && "))
+        format!(
+            "{id} {}; after the undo, restart {}{remedy}",
+            cause.text(),
+            warnings::list(&names, NAMED_MAX)
+        )
     }
 
     /// Returns the Pods that refer to an object.
@@ -381,20 +367,26 @@ fn find_immutable_field(change: &Change) -> Option<String> {
     Some(pointer.trim_start_matches('/').replace('/', "."))
 }
 
-/// Returns a command that deletes those of the Pods that a controller will replace.
-fn command_to_delete(namespace: &str, pods: &[&Pod]) -> Option<String> {
-    // Nothing would start a Pod without a controller again.
-    let replaceable = pods.iter().filter(|pod| pod.version.is_derived()).take(NAMED_MAX);
-    let names = Vec::from_iter(replaceable.map(|pod| pod.version.id.name.as_str()));
-    if names.is_empty() || !names.iter().all(|name| is_safe_in_a_shell(name)) {
-        return None;
-    }
-    Some(format!("kubectl delete pod -n {namespace} {}", names.join(" ")))
+fn can_restart(workload: &Version) -> bool {
+    rolls_out(workload.role(), &workload.json())
+}
+
+/// Returns a command of `kubectl rollout` for workloads of one namespace.
+fn rollout_command<'a>(
+    verb: &str,
+    workloads: impl IntoIterator<Item = &'a ObjectId>,
+) -> Option<String> {
+    let workloads = Vec::from_iter(workloads);
+    let mut words = vec![workloads.first()?.namespace.clone()?];
+    words.extend(workloads.iter().map(ToString::to_string));
+    let is_usable =
+        workloads.len() <= NAMED_MAX && words.iter().all(|word| is_safe_in_a_shell(word));
+    is_usable.then(|| format!("kubectl rollout {verb} -n {}", words.join(" ")))
 }
 
 /// Returns whether a word can stand unquoted in a suggested command. Every valid name of a Pod or a namespace passes, but any
 /// client of the store can write any key.
-pub(super) fn is_safe_in_a_shell(word: &str) -> bool {
+fn is_safe_in_a_shell(word: &str) -> bool {
     !word.starts_with('-')
         && word.chars().all(|it| it.is_ascii_alphanumeric() || "-._:/".contains(it))
 }

@@ -62,7 +62,7 @@ pub async fn readiness(call: &Call, selector: &Selector) -> Result<Readiness, Er
         parts = workload::resources().into_iter().map(to_part).collect();
     }
     let range = registry.range_of(&Resource::new("", "pods"), Some(namespace));
-    let pods = reader.source.decode_all(registry, range, revision, Pod::decode).await?;
+    let pods = reader.source.decode_all(registry, range, revision, Pod::of).await?;
 
     let mut states = BTreeMap::new();
     for part in &parts {
@@ -75,10 +75,8 @@ pub async fn readiness(call: &Call, selector: &Selector) -> Result<Readiness, Er
         }
         // A named object that is not found below has disappeared again.
         states.extend(part.object().map(|id| (id, Err("it does not exist".to_owned()))));
-        for object in reader
-            .source
-            .decode_all(registry, part.range(registry), revision, Workload::decode)
-            .await?
+        for object in
+            reader.source.decode_all(registry, part.range(registry), revision, Workload::of).await?
         {
             // Unless the user has named its kind, an object that a controller makes from its owner is covered by this owner.
             if part.is_implied && object.version.is_derived() {

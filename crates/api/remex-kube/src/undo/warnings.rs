@@ -1,17 +1,21 @@
 //! What a user must know about an undo.
+//!
+//! A warning states a fact and names its objects. It suggests a command only if that cannot lose data.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+
+use remex_model::Revision;
 
 use super::facts::Role;
 use super::{Action, Change};
-use crate::ObjectId;
+use crate::{ObjectId, Registry};
 
-/// An undo waits at most this long for the garbage collector.
-pub(super) const COLLECTOR_DELAY_MAX: Duration = Duration::from_secs(100);
+pub(super) const GUIDE: &str = "docs/how-to/undo-in-kubernetes.md";
+pub(super) const DIRECT_WRITES: &str =
+    "the undo writes directly to the store, so admission and RBAC of Kubernetes are bypassed";
 
 /// A warning on which the user must act names this number of objects, and counts the others.
-const NAMED_MAX: usize = 20;
+const NAMED_MAX: usize = 1000;
 /// Maximum number of sentences. Each object that is left out can have a reason of its own.
 const SENTENCES_MAX: usize = 100;
 
@@ -22,13 +26,16 @@ const SENTENCES_MAX: usize = 100;
 pub(super) enum Warning {
     Rewound,
     ChangedSince,
-    Orphan,
     DeletesContainer,
     DeletesClaim,
     DropsStoredVersion,
     UnrecordedVersion,
-    SkipsFinalizers,
-    CancelsDeletion,
+    AwaitsCleanup,
+    UnseenFinalizers,
+    NewUid,
+    KeepsUid,
+    LosesOwner,
+    Rebound,
     Volume,
     ErasedVolume,
     LoadBalancer,
@@ -43,15 +50,20 @@ pub(super) enum Warning {
     Lacks(String),
     /// With the paths of the fields.
     LostSettings(Vec<String>),
-    ScalesClaimsAway,
-    CollectedClaim,
     NeedsReplace,
     NeedsRecreation,
     NeedsServerSide,
     NeedsSecondApply,
     StillDeleting,
+    ChangedBeforeDeletion,
+    DeletedEarlier,
+    CreatedLater,
+    Elsewhere,
+    /// With the resource.
+    ShortHistory(String),
+    /// With a revision before all these deletions.
+    DeletedTogether(Revision),
     DeletedToo,
-    MayBelong,
     /// With the name of the release.
     RestOfRelease(String),
     /// With the reason.
@@ -69,9 +81,6 @@ impl Warning {
             Self::ChangedSince => {
                 "has changed since it was created, and is deleted with these changes"
             }
-            Self::Orphan => {
-                "an owner no longer exists, so the garbage collector may delete the object"
-            }
             Self::DeletesContainer => {
                 "did not exist at that moment, so all contents are deleted too"
             }
@@ -83,9 +92,35 @@ impl Warning {
                 "is stored in a version that its definition no longer has in status.storedVersions; change the object once \
                  with kubectl before you remove that version"
             }
-            Self::SkipsFinalizers => "deleted without running the finalizers",
-            Self::CancelsDeletion => {
-                "is still being emptied, so the undo also brings back what disappears until it has stopped that"
+            Self::AwaitsCleanup => {
+                "gets a deletionTimestamp, and stays until its finalizers or its kubelet have finished"
+            }
+            Self::UnseenFinalizers => {
+                "encrypted or unreadable, so it is deleted without a look at its finalizers"
+            }
+            Self::NewUid => {
+                "gets a new UID, because the garbage collector remembers the old one as absent"
+            }
+            Self::KeepsUid => {
+                "keeps its UID, because an encrypted object may name it as its owner; the garbage collector remembers it as absent, \
+                 and can delete its dependents until kube-controller-manager has restarted"
+            }
+            Self::LosesOwner => {
+                "returns without the reference to its owner, for which the garbage collector would delete it"
+            }
+            Self::Rebound => "has a manifest too, because it must accept the new UID of its claim",
+            Self::ChangedBeforeDeletion => {
+                "was changed between that moment and its deletion, and returns without this change; the undo of the revision that \
+                 has deleted it keeps the change"
+            }
+            Self::DeletedEarlier => {
+                "was deleted before the other objects, perhaps on purpose; --except keeps it deleted"
+            }
+            Self::CreatedLater => {
+                "was created after that moment and is deleted too, but returns only with a later moment"
+            }
+            Self::Elsewhere => {
+                "belongs to these objects, but is in another namespace, and stays as it is"
             }
             Self::Volume => {
                 "no store can bring back the contents of a volume; check that the storage still exists"
@@ -114,17 +149,11 @@ impl Warning {
             Self::UnseenParts => {
                 "you may not read all objects, so other deleted parts of the application can stay unnoticed"
             }
-            Self::ScalesClaimsAway => {
-                "gets fewer replicas and has whenScaled: Delete, so Kubernetes deletes the claims of the others"
-            }
-            Self::CollectedClaim => {
-                "its owner is deleted, so Kubernetes deletes this claim too, and may erase its volume"
-            }
             Self::NeedsReplace => {
                 "has newer items in a list, which kubectl apply may keep; kubectl replace removes them"
             }
             Self::NeedsRecreation => {
-                "differs in an immutable field, so delete this object before you apply its manifest"
+                "differs in an immutable field, so the API server refuses its manifest while the object exists"
             }
             Self::NeedsServerSide => {
                 "is too large for the annotation of kubectl apply, so add --server-side"
@@ -136,11 +165,17 @@ impl Warning {
                 "kubectl cannot cancel its deletion, so these manifests are incomplete; repeat the command when it has gone"
             }
             Self::DeletedToo => {
-                "also deleted, and seems to belong to the restored objects; select it to bring it back"
+                "also deleted, and may belong to the restored objects; select it to bring it back"
             }
-            Self::MayBelong => {
-                "not restored, because Remex cannot see whether an encrypted object belongs to the others; \
-                 select it to bring it back"
+            Self::ShortHistory(kind) => {
+                return format!(
+                    "the history of {kind} is too short to show whether any of them belong to it"
+                );
+            }
+            Self::DeletedTogether(start) => {
+                return format!(
+                    "also deleted in the same moments, perhaps by the same command, and not restored; to restore them, select them with --to {start} --only-deleted"
+                );
             }
             Self::Lacks(missing) => return format!("needs {missing}, which does not come back"),
             Self::LostSettings(fields) => {
@@ -165,12 +200,10 @@ impl Warning {
         !matches!(
             self,
             Self::Rewound
-                | Self::ChangedSince
-                | Self::Orphan
-                | Self::DeletesContainer
+                | Self::NewUid
+                | Self::KeepsUid
+                | Self::UnseenFinalizers
                 | Self::DropsStoredVersion
-                | Self::SkipsFinalizers
-                | Self::CancelsDeletion
                 | Self::Volume
                 | Self::LoadBalancer
                 | Self::Finalized
@@ -189,10 +222,13 @@ impl Warning {
             Action::Change => vec![],
             Action::Delete if role.is_container() => vec![Self::DeletesContainer],
             Action::Delete if role == Role::Claim => vec![Self::DeletesClaim],
-            Action::Delete if version.has_finalizers => vec![Self::SkipsFinalizers],
+            Action::Delete if !version.is_readable() => vec![Self::UnseenFinalizers],
             Action::Delete => vec![],
             Action::Restore => Self::of_restore(change),
         };
+        if change.requests_deletion() && !version.is_derived() {
+            warnings.push(Self::AwaitsCleanup);
+        }
         if change.earlier.is_some() && !version.is_readable() {
             warnings.push(Self::Unreadable);
         }
@@ -202,9 +238,7 @@ impl Warning {
     fn of_restore(change: &Change) -> Vec<Self> {
         let version = change.version();
         match change.role() {
-            Role::Namespace | Role::Definition if change.cancels_deletion() => {
-                vec![Self::CancelsDeletion]
-            }
+            _ if change.is_doomed => vec![],
             Role::Namespace | Role::Definition => vec![],
             Role::Volume if version.is_erased_with_claim => vec![Self::Volume, Self::ErasedVolume],
             Role::Claim | Role::Volume => vec![Self::Volume],
@@ -267,24 +301,11 @@ pub(super) fn list(names: &[String], shown_max: usize) -> String {
     }
 }
 
-/// Returns the warnings for an undo that writes to the store itself, and not through `kubectl`.
-///
-/// `collector_delay` is the time in which the garbage collector may still delete dependents of the deleted owners.
-pub(super) fn of_direct_writes(collector_delay: Duration) -> Vec<String> {
-    let mut sentences = Vec::new();
-    let seconds = collector_delay.as_secs();
-    if seconds > 0 {
-        let consequence = if collector_delay > COLLECTOR_DELAY_MAX {
-            "and would delete restored objects; wait, or restart kube-controller-manager"
-        } else {
-            "so the undo waits for it"
-        };
-        sentences.push(format!(
-            "the garbage collector may need {seconds} s more for the deletion, {consequence}"
-        ));
-    }
-    let bypass =
-        "the undo writes directly to the store, so admission and RBAC of Kubernetes are bypassed";
-    sentences.push(bypass.to_owned());
-    sentences
+pub(super) fn without_journal(registry: &Registry) -> String {
+    let mark = registry.undo_mark();
+    format!(
+        "your permissions or max-batch-ops do not allow the key {}, so each object gets its own row in the log, and no single \
+         command takes this undo back",
+        mark.as_text().unwrap_or_default()
+    )
 }

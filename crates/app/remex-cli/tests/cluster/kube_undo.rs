@@ -43,7 +43,7 @@ fn undo_shows_its_objects_is_audited_and_can_be_undone() {
     assert!(!node.get("/v1/audit").unwrap().text().contains("kube.undo"));
 
     let done = remex(node, "kube undo secrets -A --to 3 --yes");
-    assert!(done.stderr.contains("kube undo secrets -A --to 6"), "{done:?}");
+    assert!(done.stderr.contains("no single command takes this undo back"), "{done:?}");
     assert!(node.get("/v1/audit").unwrap().text().contains("restore 1, change 1, delete 1"));
     let differences = |from: u64| {
         node.get(&format!("/v1/diff?prefix=/&from={from}")).unwrap().json().unwrap()["items"].take()
@@ -215,4 +215,39 @@ fn undo_fails_if_a_workload_does_not_become_ready() {
         json!({"conditions": [{"type": "Ready", "status": "True"}]}),
     );
     assert!(expect_success(undo("")).ends_with("\nready      replicaset/web: 1 of 1 Pods\n"));
+}
+
+#[test]
+fn undo_is_one_row_of_the_log_and_fails_unless_it_is_complete() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    wait_for_settings(node);
+    for (name, uid, password) in
+        [("a", "a", "b2xk"), ("b", "b", "b2xk"), ("c", "c", "b2xk"), ("c", "newer", "bmV3")]
+    {
+        put_secret(node, name, uid, password);
+    }
+    for name in ["a", "b"] {
+        expect_success(remex(node, &format!("del /registry/secrets/shop/{name}")));
+    }
+    let undo = "kube undo -n shop --to 4 --only-deleted --wait 0 --yes";
+    let incomplete = remex(node, undo);
+    assert!(
+        incomplete.code == Some(8) && incomplete.stderr.contains("left out: secret/c"),
+        "{incomplete:?}"
+    );
+    assert!(incomplete.stderr.contains("kube undo 8"), "{incomplete:?}");
+    for (options, code) in [("", 4), (" --except secret/c", 0), (" --skip-conflicts", 0)] {
+        assert_eq!(remex(node, &format!("{undo}{options}")).code, Some(code), "{options}");
+    }
+    let log = node.get("/v1/kube/log?manager=undo&fold=true").unwrap().json().unwrap();
+    let [row] = &log["items"].as_array().unwrap()[..] else { panic!("{log}") };
+    assert_eq!([&row["revision"], &row["folded"]["count"]], [8, 1]);
+
+    put_secret(node, "a", "a", "bmV3");
+    let mut check = json!({"namespace": "shop", "to": 4, "only_deleted": true, "if_revision": 7, "check": true});
+    let checked = User(node, "").send(&format!("POST /v1/kube/undo {check}")).json().unwrap();
+    assert_eq!(checked["missing"][0]["reason"], "data.password has another value again");
+    check["if_digest"] = 1.into();
+    assert_eq!(User(node, "").send(&format!("POST /v1/kube/undo {check}")).status, 412);
 }

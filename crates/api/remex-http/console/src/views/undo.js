@@ -1,4 +1,4 @@
-// The undo in Kubernetes: a preview, the write, and then the state of the workloads.
+// The undo in Kubernetes: a preview, the write, and then the state of its objects and workloads.
 
 import { ApiError, call } from '../api.js';
 import { display, toText } from '../bytes.js';
@@ -21,6 +21,9 @@ import { expandable, moment, MOMENT_EXAMPLES } from './timeline.js';
 /** @typedef {{to?: number | string | null, entry?: number, skip_conflicts?: boolean}} Target further fields of the request */
 
 const PAGE = 200;
+/** The objects are compared with the store this often, because each comparison plans the undo again. */
+const CHECK_MS = 5000;
+const CHECKS_MAX = 18;
 
 /**
  * @param {Selection} selection
@@ -130,7 +133,6 @@ async function listObjects({ objects, count: total, counts, revision }) {
  */
 async function previewUndo(selection, target, state) {
   const names = Object.fromEntries(Object.entries(selection).map(([name, value]) => [name, value && toText(value)]));
-  // The reversal of an entry brings its own selection.
   const fields = /** @type {Record<string, unknown>} */ ({ ...names, ...target });
   const request = { ...fields, all_namespaces: !fields.namespace && !fields.name };
   /** @type {Undone} */
@@ -143,7 +145,7 @@ async function previewUndo(selection, target, state) {
   }
   const title = target.entry ? `Undo revision ${target.entry}` : `Undo ${describe(selection)} to ${state ?? `revision ${plan.to}`}`;
   const warnings = plan.warnings.length > 0 && notice('warn', plan.warnings.map((it) => h('p', {}, prose(sentence(it)))));
-  if (plan.count === 0) return void inform(title, h('p', {}, 'Nothing would change.'), warnings);
+  if (plan.count === 0) return void inform(title, h('p', {}, plan.left_out.length > 0 ? 'Nothing can be undone.' : 'Nothing would change.'), warnings);
   const progress = h('div');
   ask(`${title}?`, {
     body: [scrolling('Changes', warnings, await listObjects(plan)), progress],
@@ -152,8 +154,9 @@ async function previewUndo(selection, target, state) {
     async action() {
       fill(progress, h('p', { class: 'muted', role: 'status' }, `Writing ${count(plan.count, 'object')}…`));
       // An age would name a later revision by now.
-      const json = { ...request, to: target.entry ? undefined : plan.to, if_revision: plan.revision };
-      showResult(selection, plan, await call('POST', '/v1/kube/undo', { json }).finally(() => fill(progress)));
+      const json = { ...request, to: target.entry ? undefined : plan.to, if_revision: plan.revision, if_digest: plan.digest };
+      const done = await call('POST', '/v1/kube/undo', { json }).finally(() => fill(progress));
+      showResult(selection, plan, done, () => call('POST', '/v1/kube/undo', { json: { ...json, check: true } }));
       redraw();
     },
   });
@@ -166,7 +169,7 @@ async function previewUndo(selection, target, state) {
  */
 function offerToSkip(conflict, previewOthers) {
   // The hint of the node names a field of the request, for which there is a button here.
-  conflict.hint = 'delete the newer object with kubectl, or go on without it';
+  conflict.hint = 'you can keep the newer object, and undo only the others';
   dialog('Nothing was undone', (close) => h('div', { class: 'stack' }, problem(conflict),
     h('div', { class: 'actions' }, button('Close', close), button('Preview the other objects', () => previewOthers().then(close, showRefusal)))));
 }
@@ -175,19 +178,43 @@ function offerToSkip(conflict, previewOthers) {
  * @param {Selection} selection
  * @param {Undone} preview
  * @param {Undone} done
+ * @param {() => Promise<Undone>} check compares the list with the store
  * @returns {void}
  */
-function showResult(selection, preview, done) {
-  const { revision, undo, left_out: leftOut, pods_to_restart: restarts } = done;
+function showResult(selection, preview, done, check) {
+  const { revision, entry, left_out: leftOut, pods_to_restart: restarts } = done;
   const written = done.count - (leftOut.length - preview.left_out.length);
   const names = (/** @type {{object: string}[]} */ objects) => clip(objects.map((it) => it.object).join(', '), 500);
+  const summary = `Changed ${count(written, 'object')}, up to revision ${revision}.`;
+  const state = h('div', {}, showState(done, summary));
   const readiness = h('div');
   const element = dialog('The undo is written', (close) => h('div', { class: 'stack' },
-    notice('good', `Changed ${count(written, 'object')}, up to revision ${revision}.`),
+    state,
     leftOut.length > 0 && notice('warn', `Left out: ${names(leftOut)}`),
     restarts.length > 0 && notice('warn', `The change reaches these Pods only after a restart: ${names(restarts)}`),
     readiness,
     h('div', { class: 'actions' }, button('Close', close),
-      undo && button('Undo this undo', () => previewUndo(selection, undo, 'before the undo').then(close, showRefusal)))));
+      entry !== undefined && button('Undo this undo', () => previewUndo({ etcd_prefix: selection.etcd_prefix }, { entry }).then(close, showRefusal)))));
   showReadiness(readiness, done.workloads, selection.etcd_prefix, () => element.open).catch((error) => fill(readiness, problem(error)));
+  const keepChecking = async () => {
+    for (let round = 0; round < CHECKS_MAX; round++) {
+      await new Promise((resolve) => { setTimeout(resolve, CHECK_MS); });
+      if (!element.open) return;
+      fill(state, showState(await check(), summary));
+    }
+  };
+  keepChecking().catch((error) => fill(state, problem(error)));
+}
+
+/**
+ * @param {Undone} checked
+ * @param {string} summary of the writes
+ * @returns {Child}
+ */
+function showState({ complete, missing }, summary) {
+  if (complete) return notice('good', summary);
+  const lines = missing.slice(0, PAGE).map(({ object, reason, manager }) =>
+    h('p', {}, `${object}: ${reason}`, manager && `; last written by ${manager}`));
+  const others = missing.length > PAGE && h('p', {}, `${count(missing.length - PAGE)} more are not in place.`);
+  return notice('warn', [h('p', {}, `${summary} The undo is incomplete.`), lines, others]);
 }

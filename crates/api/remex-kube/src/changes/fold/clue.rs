@@ -4,8 +4,11 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
+use crate::changes::Verb;
 use crate::changes::facts::{Owner, RELATED_MAX, Sides, is_deleting, items, name};
 use crate::changes::manager;
+use crate::journal::UndoId;
+use crate::role::Role;
 use crate::{FieldChange, ObjectId, Resource};
 
 /// The managers of the control plane and of common network plugins. k3s runs all components under its own name.
@@ -43,6 +46,8 @@ const JOB_FINALIZER: &str = "batch.kubernetes.io/job-tracking";
 pub(in crate::changes) enum Clue {
     /// Nothing shows that a controller has made the change.
     Independent,
+    /// This undo has made the change.
+    Undo(UndoId),
     /// A controller reacts to the last change among these objects.
     Reaction(Vec<ObjectId>),
     /// Like `Reaction`, but the cause can also be the readiness of a Pod, which the log does not show.
@@ -94,11 +99,11 @@ impl Clue {
         manager: Option<&str>,
     ) -> Self {
         let object = sides.last();
-        let clue = if sides.verb == "created" {
+        let clue = if sides.verb == Verb::Created {
             of_creation(id, object, Author::of(manager))
         } else if sides.begins_deletion() {
             of_registration(id, object).or_else(|| Some(Self::Deletion(list_owners(id, object))))
-        } else if sides.verb == "deleted"
+        } else if sides.verb == Verb::Deleted
             || (is_deleting(sides.old) && is_deleting(object) && only(fields, &DELETION_FIELDS))
         {
             Some(Self::DeletionStep)
@@ -111,8 +116,8 @@ impl Clue {
 
 /// Returns whether controllers create and delete objects of this kind all the time.
 pub(super) fn is_replaceable(resource: &Resource) -> bool {
-    let kinds = ["Pod", "ReplicaSet", "ControllerRevision", "Job", "EndpointSlice", "IPAddress"];
-    resource.kind().is_some_and(|kind| kinds.contains(&kind))
+    let role = Role::of(resource);
+    role.is_usually_derived() || role == Role::IpAddress
 }
 
 fn of_creation(id: &ObjectId, object: &Value, author: Author) -> Option<Clue> {
@@ -130,18 +135,18 @@ fn of_creation(id: &ObjectId, object: &Value, author: Author) -> Option<Clue> {
     if !author.may_be_controller() {
         return None;
     }
-    match (id.resource.kind(), id.name.as_str(), controller) {
-        (Some("Endpoints" | "EndpointSlice"), ..) => of_endpoints(id, &Value::Null, object),
+    match (Role::of(&id.resource), id.name.as_str(), controller) {
+        (Role::Endpoints | Role::EndpointSlice, ..) => of_endpoints(id, &Value::Null, object),
         (_, _, Some(owner)) => Some(Clue::Owned(owner)),
-        (Some("ServiceAccount"), "default", _) | (Some("ConfigMap"), "kube-root-ca.crt", _) => {
+        (Role::ServiceAccount, "default", _) | (Role::ConfigMap, "kube-root-ca.crt", _) => {
             let namespace = ObjectId::namespace(id.namespace.clone()?);
             Some(Clue::Reaction(vec![namespace, id.clone()]))
         }
-        (Some("IPAddress"), ..) => Some(Clue::Address(find_service(id, object)?)),
-        (Some("PersistentVolumeClaim"), ..) if author == Author::Controller => {
+        (Role::IpAddress, ..) => Some(Clue::Address(find_service(id, object)?)),
+        (Role::Claim, ..) if author == Author::Controller => {
             Some(Clue::Reaction(guess_stateful_sets(id)))
         }
-        (Some("VolumeAttachment"), ..) => {
+        (Role::VolumeAttachment, ..) => {
             let volume = name(&object["spec"]["source"]["persistentVolumeName"])?;
             Some(Clue::Reaction(vec![core_object("persistentvolumes", None, volume)]))
         }
@@ -161,14 +166,14 @@ fn of_update(
     let is_removal = fields.iter().all(|field| field.new.is_none());
     let author = if is_removal { Author::Unrecorded } else { Author::of(manager) };
     let creator = manager::find(None, object, [].into_iter());
-    let kind = id.resource.kind();
-    if kind == Some("Pod") && (is_binding(sides) || ends_job_tracking(fields)) {
+    let role = Role::of(&id.resource);
+    if role == Role::Pod && (is_binding(sides) || ends_job_tracking(fields)) {
         return own_step();
     }
     if is_removal && only(fields, &["/metadata/ownerReferences"]) {
         return Some(Clue::Orphaned(Owner::all_of(sides.old)));
     }
-    if matches!(kind, Some("Endpoints" | "EndpointSlice")) {
+    if matches!(role, Role::Endpoints | Role::EndpointSlice) {
         let is_managed = author.may_be_controller() && Author::of(creator).may_be_controller();
         return if is_managed { of_endpoints(id, sides.old, object) } else { None };
     }
@@ -179,15 +184,15 @@ fn of_update(
     if author != Author::Controller {
         return None;
     }
-    match kind {
-        Some("Pod" | "PersistentVolumeClaim" | "VolumeAttachment") => own_step(),
-        Some("PersistentVolume") => {
+    match role {
+        Role::Pod | Role::Claim | Role::VolumeAttachment => own_step(),
+        Role::Volume => {
             Some(Clue::Reaction(find_claim(object).into_iter().chain([id.clone()]).collect()))
         }
         // The API server adds default labels when the controller first writes the status.
-        Some("Job") if only(fields, &["/metadata/labels"]) => own_step(),
+        Role::Job if only(fields, &["/metadata/labels"]) => own_step(),
         // The number of the first rollout, which can be the first annotation.
-        Some("Deployment") if only(fields, &["/metadata/annotations"]) => own_step(),
+        Role::Deployment if only(fields, &["/metadata/annotations"]) => own_step(),
         _ if only(fields, &["/metadata/finalizers"]) => own_step(),
         _ => controller.map(Clue::Owned),
     }
@@ -212,7 +217,7 @@ fn ends_job_tracking(fields: &[FieldChange]) -> bool {
 
 fn of_registration(id: &ObjectId, object: &Value) -> Option<Clue> {
     let label = &object["metadata"]["labels"]["kube-aggregator.kubernetes.io/automanaged"];
-    if id.resource.kind() != Some("APIService") || *label != "true" {
+    if Role::of(&id.resource) != Role::Extension || *label != "true" {
         return None;
     }
     Some(Clue::Registration { group: name(&object["spec"]["group"])? })
@@ -262,14 +267,14 @@ fn list_owners(id: &ObjectId, object: &Value) -> Vec<Owner> {
 
 fn find_service(id: &ObjectId, object: &Value) -> Option<ObjectId> {
     let parent = &object["spec"]["parentRef"];
-    let (namespace, service) = match id.resource.kind()? {
-        "Endpoints" => (id.namespace.clone(), id.name.clone()),
-        "EndpointSlice" => {
+    let (namespace, service) = match Role::of(&id.resource) {
+        Role::Endpoints => (id.namespace.clone(), id.name.clone()),
+        Role::EndpointSlice => {
             let label = name(&object["metadata"]["labels"]["kubernetes.io/service-name"]);
             let owner = Owner::controller_of(object).map(|owner| owner.name);
             (id.namespace.clone(), label.or(owner)?)
         }
-        "IPAddress" if parent["resource"] == "services" => {
+        Role::IpAddress if parent["resource"] == "services" => {
             (name(&parent["namespace"]), name(&parent["name"])?)
         }
         _ => return None,

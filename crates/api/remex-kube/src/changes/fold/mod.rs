@@ -23,6 +23,8 @@ pub(super) use self::clue::Clue;
 use self::past::Past;
 use super::reader::Reader;
 use super::{LogEntry, RowOptions};
+use crate::changes::Verb;
+use crate::journal::{Journal, UndoId};
 
 /// Maximum number of direct causes between a change and its row. A rollout has about six.
 const CHAIN_LINKS_MAX: usize = 256;
@@ -40,12 +42,19 @@ pub(super) struct Causes<'a> {
     options: &'a RowOptions,
     past: Past<'a>,
     parents: BTreeMap<(Revision, Key), Option<Arc<LogEntry>>>,
+    undo_rows: BTreeMap<UndoId, Option<Arc<LogEntry>>>,
 }
 
 impl<'a> Causes<'a> {
     /// `from` is the oldest revision of the log.
     pub(super) fn new(reader: &'a Reader, options: &'a RowOptions, from: Revision) -> Self {
-        Self { reader, options, past: Past::new(reader, from), parents: BTreeMap::new() }
+        Self {
+            reader,
+            options,
+            past: Past::new(reader, from),
+            parents: BTreeMap::new(),
+            undo_rows: BTreeMap::new(),
+        }
     }
 
     pub(super) async fn judge(&mut self, entry: &LogEntry) -> Result<Verdict, Error> {
@@ -68,7 +77,7 @@ impl<'a> Causes<'a> {
         row: &LogEntry,
     ) -> Result<Vec<Revision>, Error> {
         let mut revisions = Vec::new();
-        if row.change.verb != "created" {
+        if row.change.verb != Verb::Created {
             return Ok(revisions);
         }
         for address in &row.facts.addresses {
@@ -85,17 +94,18 @@ impl<'a> Causes<'a> {
 
     /// Returns the direct cause of a change, then the cause of that one, and so on.
     async fn list_causes(&mut self, entry: &LogEntry) -> Result<Vec<Arc<LogEntry>>, Error> {
-        // A user who asks for Pods wants to see each of them, so only the steps of one object are folded.
+        // A user who asks for Pods wants to see each of them, so only the steps of one object or of one undo are folded.
         let parts = &self.reader.filter.selection.parts;
         let is_named = parts.iter().any(|part| !part.is_implied && part.contains(&entry.change.id));
         let mut chain: Vec<Arc<LogEntry>> = Vec::new();
         while chain.len() < CHAIN_LINKS_MAX {
             let link = chain.last().map_or(entry, Arc::as_ref);
-            if is_named && (link.change.verb == "created" || link.facts.begins_deletion) {
+            let keeps_row = is_named && !matches!(*link.clue, Clue::Undo(_));
+            if keeps_row && (link.change.verb == Verb::Created || link.facts.begins_deletion) {
                 break;
             }
             let Some(parent) = self.find_parent(link).await? else { break };
-            if is_named && parent.change.key != entry.change.key {
+            if keeps_row && parent.change.key != entry.change.key {
                 break;
             }
             chain.push(parent);
@@ -103,12 +113,39 @@ impl<'a> Causes<'a> {
         Ok(chain)
     }
 
+    /// Returns the first write of an undo that this log shows. It stands for all of them.
+    async fn find_row_of(&mut self, undo: UndoId) -> Result<Option<Arc<LogEntry>>, Error> {
+        if let Some(known) = self.undo_rows.get(&undo) {
+            return Ok(known.clone());
+        }
+        let selection = &self.reader.filter.selection;
+        let registry = &selection.registry;
+        let mut writes =
+            Journal::read(&self.reader.call, registry, undo, self.reader.newest).await?.writes;
+        writes.retain(|write| write.revision >= self.past.from && selection.contains(&write.id));
+        let mut row = None;
+        for write in writes {
+            let change = self.past.change_at(&registry.key(&write.id), write.revision).await?;
+            row = change.filter(|change| change.is_selected && self.options.wants(change));
+            if row.is_some() {
+                break;
+            }
+        }
+        self.undo_rows.insert(undo, row.clone());
+        Ok(row)
+    }
+
     async fn find_parent(&mut self, entry: &LogEntry) -> Result<Option<Arc<LogEntry>>, Error> {
         let place = (entry.revision, entry.change.key.clone());
         if let Some(known) = self.parents.get(&place) {
             return Ok(known.clone());
         }
-        let parent = Box::pin(parent::find(&mut self.past, entry)).await?;
+        let parent = match *entry.clue {
+            Clue::Undo(undo) => {
+                self.find_row_of(undo).await?.filter(|row| row.revision < entry.revision)
+            }
+            _ => Box::pin(parent::find(&mut self.past, entry)).await?,
+        };
         self.parents.insert(place, parent.clone());
         Ok(parent)
     }

@@ -6,21 +6,19 @@ use super::past::{Found, Past, Wanted, is_creation};
 use super::{Clue, surplus};
 use crate::ObjectId;
 use crate::changes::LogEntry;
+use crate::changes::Verb;
 use crate::changes::facts::Owner;
-use crate::changes::undone::UNDO;
 use crate::names::definitions;
+use crate::role::Role;
 
 /// A Service is stored within this many revisions after its address.
 const ADDRESS_REVISIONS_MAX: u64 = 1000;
 
 pub(super) async fn find(past: &mut Past<'_>, entry: &LogEntry) -> Result<Found, Error> {
-    if entry.manager.as_deref() == Some(UNDO) {
-        return Ok(None);
-    }
     let id = &entry.change.id;
     let before = entry.previous_revision();
     match &*entry.clue {
-        Clue::Independent => Ok(None),
+        Clue::Independent | Clue::Undo(_) => Ok(None),
         Clue::Reaction(objects) => find_last_change(past, objects, before).await,
         Clue::Endpoints(objects) => match find_last_change(past, objects, before).await? {
             // A Pod that fails again and again gets one row, although its rollout is before the log.
@@ -72,13 +70,13 @@ async fn find_for_dependent(
     let id = &entry.change.id;
     let before = entry.previous_revision();
     let of_owner = find_owner_change(past, entry, owner).await?;
-    if entry.change.verb == "changed" {
+    if entry.change.verb == Verb::Changed {
         // The controller may take back what a person has done to the dependent.
         let own = past.last_change(id, before).await?;
-        let by_person = own.filter(|own| matches!(*own.clue, Clue::Independent));
+        let by_person = own.filter(|own| matches!(*own.clue, Clue::Independent | Clue::Undo(_)));
         return Ok(newer(of_owner, by_person));
     }
-    if owner.resource.kind() == Some("CronJob") {
+    if Role::of(&owner.resource) == Role::CronJob {
         return Ok(of_owner);
     }
     // The controller may replace a deleted dependent.
@@ -97,7 +95,7 @@ async fn find_owner_change(
     let id = &entry.change.id;
     let before = entry.previous_revision();
     let last = find_last_change(past, &owner.candidates(id), before).await?;
-    if last.is_some() || owner.resource.kind() != Some("CronJob") {
+    if last.is_some() || Role::of(&owner.resource) != Role::CronJob {
         return Ok(last);
     }
     let jobs = past.range_of_siblings(id);

@@ -152,7 +152,11 @@ impl<'a> Past<'a> {
         }
     }
 
-    async fn change_at(&mut self, key: &Key, revision: Revision) -> Result<Found, Error> {
+    pub(super) async fn change_at(
+        &mut self,
+        key: &Key,
+        revision: Revision,
+    ) -> Result<Found, Error> {
         self.find(KeyRange::single(key), Wanted::Any, revision, revision).await
     }
 

@@ -8,7 +8,9 @@ use serde_json::Value;
 
 use super::past::Past;
 use crate::changes::LogEntry;
+use crate::changes::Verb;
 use crate::changes::facts::{Owner, is_deleting, items, time_ms};
+use crate::role::Role;
 
 /// The Pods of a larger ReplicaSet are not listed. Its status has their number, but can be a moment late.
 const COUNTED_PODS_MAX: u64 = 32;
@@ -28,7 +30,7 @@ const JOB_ENDS: [(&str, &str, u64); 2] =
 
 /// Returns whether a deleted Job has reached its `ttlSecondsAfterFinished`.
 pub(super) async fn has_expired(past: &Past<'_>, deletion: &LogEntry) -> Result<bool, Error> {
-    if deletion.change.id.resource.kind() != Some("Job") {
+    if Role::of(&deletion.change.id.resource) != Role::Job {
         return Ok(false);
     }
     let Some(job) = past.get(&deletion.change.id, deletion.previous_revision()).await? else {
@@ -54,22 +56,23 @@ pub(super) async fn is_surplus(
     cause: &LogEntry,
 ) -> Result<bool, Error> {
     let id = &deletion.change.id;
-    let (Some(kind), Some(owner_kind)) = (id.resource.kind(), reference.resource.kind()) else {
-        return Ok(false);
-    };
+    let role = Role::of(&id.resource);
+    let owner_role = Role::of(&reference.resource);
     let before = deletion.previous_revision();
     let owner_id = reference.candidates(id).remove(0);
     let Some(owner) = past.get(&owner_id, before).await? else { return Ok(false) };
     let Some(object) = past.get(id, before).await? else { return Ok(false) };
     let case = Case { past, deletion, reference, cause, object, owner };
-    match (kind, owner_kind) {
-        ("Pod", "ReplicaSet" | "ReplicationController") => case.exceeds_replicas().await,
-        ("Pod", "StatefulSet") => Ok(case.is_surplus_in_stateful_set()),
-        ("Pod", "DaemonSet") => Ok(case.is_outdated_in_daemon_set()),
-        ("Pod", "Job") => Ok(case.owner["spec"]["suspend"] == true && is_active(&case.object)),
-        ("ReplicaSet" | "ControllerRevision", _) => case.exceeds_revision_history().await,
-        ("Job", "CronJob") => case.exceeds_job_history().await,
-        ("EndpointSlice", _) => Ok(items(&case.object["endpoints"]).next().is_none()),
+    match (role, owner_role) {
+        (Role::Pod, Role::ReplicaSet) => case.exceeds_replicas().await,
+        (Role::Pod, Role::StatefulSet) => Ok(case.is_surplus_in_stateful_set()),
+        (Role::Pod, Role::DaemonSet) => Ok(case.is_outdated_in_daemon_set()),
+        (Role::Pod, Role::Job) => {
+            Ok(case.owner["spec"]["suspend"] == true && is_active(&case.object))
+        }
+        (Role::ReplicaSet | Role::ControllerRevision, _) => case.exceeds_revision_history().await,
+        (Role::Job, Role::CronJob) => case.exceeds_job_history().await,
+        (Role::EndpointSlice, _) => Ok(items(&case.object["endpoints"]).next().is_none()),
         _ => Ok(false),
     }
 }
@@ -88,7 +91,7 @@ impl Case<'_> {
     async fn exceeds_replicas(&self) -> Result<bool, Error> {
         let Some(wanted) = self.owner["spec"]["replicas"].as_u64() else { return Ok(false) };
         // A ReplicaSet that has never changed has not been scaled down.
-        if self.cause.change.verb == "created" || !is_active(&self.object) {
+        if self.cause.change.verb == Verb::Created || !is_active(&self.object) {
             return Ok(false);
         }
         let reported = self.owner["status"]["replicas"].as_u64().unwrap_or_default();
@@ -133,7 +136,7 @@ impl Case<'_> {
             _ => false,
         };
         self.owner["spec"]["updateStrategy"]["type"] != "OnDelete"
-            && self.cause.change.verb == "changed"
+            && self.cause.change.verb == Verb::Changed
             && (is_prompt || find_condition(&self.object, "Ready").is_some())
     }
 

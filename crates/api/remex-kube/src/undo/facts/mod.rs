@@ -3,18 +3,19 @@
 //! - [`Version`] is a stored object at one moment, and [`Role`] names the kinds that have rules of their own.
 //! - `references` finds the other objects that an object names.
 //! - `automatic` recognizes the objects that Kubernetes creates again by itself.
+//! - `uid` makes the new UIDs of restored owners.
 //! - `workload` describes Pods and the objects that run them.
 
 pub(super) mod automatic;
 pub(super) mod references;
-mod role;
+pub(super) mod uid;
 mod version;
 pub(super) mod workload;
 
 use serde_json::Value;
 
-pub(super) use self::role::{Role, containers, defined_resource, sibling};
-pub(super) use self::version::{BOOKKEEPING, Encoding, Outcome, Owner, Version};
+pub(super) use self::version::{BOOKKEEPING, Encoding, OWNERS, Outcome, Owner, Version};
+pub(super) use crate::role::{Role, containers, defined_resource, sibling};
 
 /// Returns the items of a JSON list. An absent list has none.
 pub(super) fn items(list: &Value) -> impl Iterator<Item = &Value> {

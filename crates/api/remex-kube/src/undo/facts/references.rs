@@ -5,9 +5,6 @@ use serde_json::Value;
 use super::{Role, items, text};
 use crate::{ObjectId, Resource};
 
-/// An object has at most this number of references. It bounds the memory and the reads for one object.
-const REFERENCES_MAX: usize = 256;
-
 /// How an object depends on another one.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::undo) struct Reference {
@@ -51,7 +48,6 @@ pub(in crate::undo) fn of(id: &ObjectId, json: &Value) -> Vec<Reference> {
     let mut references = found.references;
     references.sort();
     references.dedup();
-    references.truncate(REFERENCES_MAX);
     references
 }
 

@@ -4,11 +4,13 @@ use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use bytes::Bytes;
-use remex_model::{Record, Revision};
+use remex_model::{Error, ErrorCode, Record, Revision};
 use serde_json::Value;
 
 use super::references::{self, Reference};
+use super::uid::Identity;
 use super::{Role, automatic, has_condition, items, sibling, text};
+use crate::object::Draft;
 use crate::undo::addresses::{self, Address};
 use crate::{Labels, Object, ObjectId, Release, Resource, State};
 
@@ -19,6 +21,11 @@ pub(in crate::undo) const BOOKKEEPING: [&[&str]; 4] = [
     &["metadata", "managedFields"],
     &["metadata", "annotations", "deployment.kubernetes.io/revision"],
 ];
+
+pub(in crate::undo) const OWNERS: &[&str] = &["metadata", "ownerReferences"];
+
+/// Estimated memory of one label, owner, reference or similar fact, without its text.
+const FACT_BYTES: usize = 256;
 
 /// How a value is stored.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,6 +51,7 @@ pub(in crate::undo) struct Owner {
     pub(in crate::undo) kind: String,
     pub(in crate::undo) name: String,
     pub(in crate::undo) uid: String,
+    pub(in crate::undo) identity: Identity,
     is_controller: bool,
 }
 
@@ -60,6 +68,7 @@ pub(in crate::undo) struct Version {
     pub(in crate::undo) api_version: Option<String>,
     pub(in crate::undo) kind: Option<String>,
     pub(in crate::undo) uid: Option<String>,
+    pub(in crate::undo) identity: Option<Identity>,
     pub(in crate::undo) labels: Value,
     /// The Helm release to which it belongs.
     pub(in crate::undo) release: Option<Release>,
@@ -69,14 +78,14 @@ pub(in crate::undo) struct Version {
     /// Whether it has a `deletionTimestamp`.
     pub(in crate::undo) is_deleting: bool,
     pub(in crate::undo) has_finalizers: bool,
+    /// Whether its deletion must wait for a controller or a kubelet.
+    pub(in crate::undo) needs_cleanup: bool,
     /// Whether Kubernetes creates it again after a deletion.
     pub(in crate::undo) is_automatic: bool,
     /// Whether it is a ConfigMap or a Secret that kubelets read only once.
     pub(in crate::undo) is_immutable: bool,
     /// The Pods of a Service or a workload.
     pub(in crate::undo) selector: Option<Labels>,
-    /// The labels that a workload gives its Pods.
-    pub(in crate::undo) pod_labels: Value,
     /// For a StatefulSet, the names of its claims without their numbers, such as `data-db-`.
     pub(in crate::undo) claim_prefixes: Vec<String>,
     pub(in crate::undo) outcome: Option<Outcome>,
@@ -93,7 +102,9 @@ pub(in crate::undo) struct Version {
     pub(in crate::undo) served_versions: BTreeSet<String>,
     /// The API versions in which the resources of a definition may be stored.
     pub(in crate::undo) stored_versions: BTreeSet<String>,
-    /// A hash of all fields except [`BOOKKEEPING`].
+    /// The size of `selector`.
+    selector_items: usize,
+    /// A hash of all fields except [`BOOKKEEPING`], with identities in place of UIDs.
     content: u64,
 }
 
@@ -117,7 +128,10 @@ impl Version {
             api_version: text(&json["apiVersion"]).map(without_group),
             kind: text(&json["kind"]),
             uid: text(&metadata["uid"]),
-            labels: metadata["labels"].clone(),
+            identity: text(&metadata["uid"]).as_deref().map(Identity::of),
+            labels: labels(metadata),
+            needs_cleanup: needs_cleanup(role, json),
+            selector_items: count_items(&spec["selector"]),
             release: Release::of(&id, json),
             owners: owners(role, metadata),
             references: references::of(&id, json),
@@ -126,7 +140,6 @@ impl Version {
             is_automatic: automatic::is_automatic(&id, json),
             is_immutable: json["immutable"] == true,
             selector: spec.get("selector").map(Labels::of_selector),
-            pod_labels: spec["template"]["metadata"]["labels"].clone(),
             claim_prefixes: claim_prefixes(&id, json_if(Role::StatefulSet)),
             outcome: Outcome::of(role, json),
             is_load_balancer: service["type"] == "LoadBalancer",
@@ -151,6 +164,18 @@ impl Version {
         }
     }
 
+    /// Begins an edit without which the undo cannot write this object.
+    pub(in crate::undo) fn edit(&self) -> Result<Draft<'_>, Error> {
+        Draft::open(self.bytes()).ok_or_else(|| {
+            let detail = format!(
+                "cannot undo: {} is stored in a form that Remex cannot edit",
+                self.id.describe()
+            );
+            Error::new(ErrorCode::Conflict, detail)
+                .hint("leave it out with --except, or let kubectl write with --manifests")
+        })
+    }
+
     /// Returns this object with an edited value.
     pub(in crate::undo) fn with_bytes(&self, bytes: Vec<u8>) -> Self {
         let mut record = self.record.clone();
@@ -162,10 +187,27 @@ impl Version {
         &self.record.value.bytes
     }
 
+    /// Estimates the memory of the lists among the facts. A few stored bytes suffice for an item.
+    pub(in crate::undo) fn fact_bytes(&self) -> usize {
+        let counts = [
+            count_items(&self.labels),
+            self.selector_items,
+            self.owners.len(),
+            self.references.len(),
+            self.claim_prefixes.len(),
+            self.addresses.len(),
+            self.defined_versions.len(),
+            self.stored_versions.len(),
+        ];
+        // A reference has a copy of the namespace, and a claim prefix one of the name.
+        let copied_bytes = self.id.name.len() + self.id.namespace.as_ref().map_or(0, String::len);
+        counts.iter().sum::<usize>() * (FACT_BYTES + copied_bytes)
+    }
+
     /// Decodes the object again, for a rare question. Returns `Null` if it is not readable.
     pub(in crate::undo) fn json(&self) -> Value {
         match Object::decode(self.bytes()) {
-            Some(object) if self.is_readable() => object.json().clone(),
+            Some(object) if self.is_readable() => object.into_json(),
             _ => Value::Null,
         }
     }
@@ -183,17 +225,17 @@ impl Version {
         !self.owners.is_empty()
     }
 
-    /// Returns whether this is a StatefulSet that gives the name of a claim to one of its replicas.
-    pub(in crate::undo) fn has_claim(&self, claim: &ObjectId) -> bool {
+    /// If this is a StatefulSet, returns the number of its replica whose claim has this name.
+    pub(in crate::undo) fn replica_of_claim(&self, claim: &ObjectId) -> Option<u64> {
         let mut numbers =
             self.claim_prefixes.iter().filter_map(|prefix| claim.name.strip_prefix(prefix));
-        numbers.any(|number| number.parse::<u32>().is_ok())
+        numbers.find_map(|number| number.parse().ok())
     }
 
-    /// Returns the UID of the owner that manages this object.
-    pub(in crate::undo) fn controller(&self) -> Option<&String> {
+    /// Returns the owner that manages this object.
+    pub(in crate::undo) fn controller(&self) -> Option<&Identity> {
         let controller = self.owners.iter().find(|owner| owner.is_controller)?;
-        Some(&controller.uid)
+        Some(&controller.identity)
     }
 
     /// Returns whether a built-in controller makes this object from its owner.
@@ -214,8 +256,8 @@ impl Version {
 
     /// Returns whether both are versions of one object, and do not merely have the same name.
     pub(in crate::undo) fn is_same_object(&self, other: &Self) -> bool {
-        if let (Some(own_uid), Some(other_uid)) = (&self.uid, &other.uid) {
-            return own_uid == other_uid;
+        if let (Some(own), Some(other)) = (&self.identity, &other.identity) {
+            return own == other;
         }
         // A UID is unreadable, so the creation of the key identifies the object. If an earlier undo has created the key again,
         // the bytes are still the same.
@@ -284,6 +326,33 @@ fn encoding(object: Option<&Object>) -> Encoding {
     }
 }
 
+/// Kubernetes allows only strings as labels, and any other value could be a large tree.
+fn labels(metadata: &Value) -> Value {
+    let Some(all) = metadata["labels"].as_object() else { return Value::Null };
+    let valid = all.iter().filter(|(_, value)| value.is_string());
+    valid.map(|(name, value)| (name.clone(), value.clone())).collect()
+}
+
+fn count_items(json: &Value) -> usize {
+    match json {
+        Value::Null => 0,
+        Value::Array(list) => list.iter().map(|item| count_items(item).max(1)).sum(),
+        Value::Object(members) => members.values().map(count_items).sum(),
+        _ => 1,
+    }
+}
+
+fn needs_cleanup(role: Role, json: &Value) -> bool {
+    let has_finalizers = |part: &str| items(&json[part]["finalizers"]).next().is_some();
+    match role {
+        _ if has_finalizers("metadata") => true,
+        Role::Namespace => has_finalizers("spec"),
+        Role::Definition => has_condition(json, "Established"),
+        Role::Pod => binding(role, &json["spec"]).is_some() && json["status"]["phase"] == "Running",
+        _ => false,
+    }
+}
+
 fn without_group(api_version: String) -> String {
     match api_version.split_once('/') {
         Some((_group, version)) => version.to_owned(),
@@ -300,7 +369,14 @@ fn owners(role: Role, metadata: &Value) -> Vec<Owner> {
         && let Some(uid) = text(&annotations["kubernetes.io/service-account.uid"])
     {
         let kind = "ServiceAccount".to_owned();
-        owners.push(Owner { group: String::new(), kind, name, uid, is_controller: false });
+        owners.push(Owner {
+            group: String::new(),
+            kind,
+            name,
+            identity: Identity::of(&uid),
+            uid,
+            is_controller: false,
+        });
     }
     owners
 }
@@ -313,6 +389,7 @@ fn owner(reference: &Value) -> Option<Owner> {
         kind: text(&reference["kind"])?,
         name: text(&reference["name"])?,
         uid: text(&reference["uid"])?,
+        identity: Identity::of(reference["uid"].as_str()?),
         is_controller: reference["controller"] == true,
     })
 }
@@ -358,7 +435,18 @@ fn hash_content(json: &Value, record: &Record) -> u64 {
     // Without this, the first annotation of a controller would leave an empty map as a difference.
     if let Some(Value::Object(metadata)) = content.get_mut("metadata") {
         metadata.retain(|_, value| value.as_object().is_none_or(|fields| !fields.is_empty()));
+        let owners = metadata.get_mut("ownerReferences").and_then(Value::as_array_mut);
+        for owner in owners.into_iter().flatten() {
+            replace_by_identity(owner.get_mut("uid"));
+        }
+        replace_by_identity(metadata.get_mut("uid"));
     }
     content.to_string().hash(&mut hasher);
     hasher.finish()
+}
+
+fn replace_by_identity(uid: Option<&mut Value>) {
+    if let Some(Value::String(uid)) = uid {
+        *uid = Identity::of(uid).0;
+    }
 }

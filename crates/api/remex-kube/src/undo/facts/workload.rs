@@ -1,10 +1,9 @@
 //! [`Pod`] and [`Workload`]: what runs now, and why it does not.
 
-use remex_model::{Record, Revision};
 use serde_json::Value;
 
 use super::{Outcome, Role, Version, has_condition, items, text};
-use crate::{ObjectId, Resource};
+use crate::Resource;
 
 /// Maximum length of a message of Kubernetes in a reason.
 const MESSAGE_CHARS_MAX: usize = 200;
@@ -25,8 +24,7 @@ pub(in crate::undo) struct Pod {
 }
 
 impl Pod {
-    pub(in crate::undo) fn decode(id: ObjectId, record: Record, at: Revision) -> Self {
-        let version = Version::decode(id, record, at);
+    pub(in crate::undo) fn of(version: Version) -> Self {
         let json = version.json();
         let has_started = json["status"]["phase"] == "Running";
         let problem =
@@ -80,8 +78,7 @@ pub(in crate::undo) struct Workload {
 }
 
 impl Workload {
-    pub(in crate::undo) fn decode(id: ObjectId, record: Record, at: Revision) -> Self {
-        let version = Version::decode(id, record, at);
+    pub(in crate::undo) fn of(version: Version) -> Self {
         let json = version.json();
         let desired = match version.role() {
             Role::DaemonSet => json["status"]["desiredNumberScheduled"].as_u64().unwrap_or(0),

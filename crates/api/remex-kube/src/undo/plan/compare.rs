@@ -10,11 +10,11 @@ use remex_model::{Error, ErrorCode};
 use remex_ops::compute;
 use serde_json::Value;
 
-use super::{Planner, Sides};
+use super::{LeftOut, Obstacle, Planner, Sides};
 use crate::object::Draft;
 use crate::undo::facts::automatic::{self, Settings};
 use crate::undo::facts::{Role, Version};
-use crate::undo::warnings::Warning;
+use crate::undo::warnings::{GUIDE, Warning};
 use crate::{ObjectId, Resource};
 
 impl Planner<'_> {
@@ -25,6 +25,15 @@ impl Planner<'_> {
         reason: Option<String>,
     ) -> Result<(), Error> {
         if self.changes.contains_key(id) || self.is_excluded(id) {
+            return Ok(());
+        }
+        // The undo adds objects of the whole cluster, such as volumes, but never those of another namespace.
+        let namespace = &self.goal.requested.namespace;
+        let is_elsewhere =
+            namespace.is_some() && id.namespace.is_some() && *namespace != id.namespace;
+        let has_global_kind = self.goal.requested.parts.iter().any(|part| !part.is_namespaced);
+        if is_elsewhere && !has_global_kind {
+            self.warnings.add(Warning::Elsewhere, id);
             return Ok(());
         }
         let sides = match self.goal.entry {
@@ -86,7 +95,9 @@ impl Planner<'_> {
         let Some(namespace) = current.id.namespace.as_ref().map(ObjectId::namespace) else {
             return Ok(false);
         };
-        Ok(!self.is_excluded(&namespace) && self.earlier.get(&namespace).await?.is_none())
+        Ok(self.is_kind_requested(&namespace)
+            && !self.is_excluded(&namespace)
+            && self.earlier.get(&namespace).await?.is_none())
     }
 
     /// Decides about an object that exists at both moments.
@@ -151,20 +162,26 @@ impl Planner<'_> {
         let is_named = self.is_named(id);
         // `replaces` means that Kubernetes, and not a person, has created the newer object.
         if newer.replaces(earlier) && !is_named {
-            if newer.is_derived() || matches!(newer.role(), Role::Endpoints | Role::IpAddress) {
+            if newer.is_derived() || newer.role().follows_service() {
                 self.leave_out_silently(id);
             } else {
-                self.leave_out_because(id, "a controller has created a replacement");
+                self.leave_out(LeftOut::new(
+                    id,
+                    "a controller has created a replacement",
+                    Obstacle::Replaced,
+                ));
             }
         } else if !is_named && self.is_claim_of_running_set(id).await? {
-            let reason = "its StatefulSet has created a new claim without the earlier data; to get the data back, scale the \
-                          StatefulSet to 0, delete the new claim, and repeat the undo";
-            self.leave_out_because(id, reason);
+            let reason = format!(
+                "its StatefulSet has created a new claim without the earlier data; see {GUIDE}#a-claim-was-replaced"
+            );
+            self.leave_out(LeftOut::new(id, reason, Obstacle::Replaced));
         } else {
             let reason = format!("the name of {} has been taken by a newer object", id.describe());
             // With `--only-deleted`, the user wants existing objects to stay.
             let is_conflict = is_named || !self.goal.options.restores_only;
-            self.leave_out(super::LeftOut { id: id.clone(), reason, is_conflict });
+            let obstacle = if is_conflict { Obstacle::Conflict } else { Obstacle::Replaced };
+            self.leave_out(LeftOut::new(id, reason, obstacle));
         }
         Ok(())
     }
@@ -196,7 +213,7 @@ impl Planner<'_> {
         }
         let sets =
             self.current.all(Resource::new("apps", "statefulsets"), id.namespace.clone()).await?;
-        Ok(sets.iter().any(|set| set.has_claim(id)))
+        Ok(sets.iter().any(|set| set.replica_of_claim(id).is_some()))
     }
 }
 

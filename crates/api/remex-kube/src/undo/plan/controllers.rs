@@ -7,13 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use remex_model::{Error, ErrorCode};
-use remex_ops::compute;
 
-use super::{LeftOut, Planner};
-use crate::undo::facts::{Role, Version, containers, sibling};
+use super::{LeftOut, Obstacle, Planner};
+use crate::undo::facts::{Role, Version, automatic, containers, sibling};
 use crate::undo::read::unless;
-use crate::undo::warnings::Warning;
-use crate::undo::{Action, Change, OWNER_LEVELS_MAX};
+use crate::undo::{Action, Change};
 use crate::{ObjectId, Resource};
 
 /// An object that a controller makes from another one.
@@ -28,10 +26,11 @@ impl Planner<'_> {
     /// undo would stop all running Pods at once.
     pub(super) async fn leave_to_controllers(&mut self) -> Result<(), Error> {
         let changes = Vec::from_iter(self.changes.values().cloned());
-        let mut by_uid = BTreeMap::new();
+        let mut by_identity = BTreeMap::new();
         let mut with_stopping_pods = BTreeSet::new();
         for change in &changes {
-            by_uid.extend(change.version().uid.as_ref().map(|uid| (uid, &change.id)));
+            by_identity
+                .extend(change.version().identity.as_ref().map(|identity| (identity, &change.id)));
             if self.is_stopping(change).await? {
                 with_stopping_pods.extend(change.id.namespace.as_ref().map(ObjectId::namespace));
             }
@@ -52,20 +51,19 @@ impl Planner<'_> {
                 continue;
             }
             if change.version().is_derived() {
-                let origin = change.version().controller().and_then(|uid| by_uid.get(uid));
+                let origin = change.version().controller().and_then(|owner| by_identity.get(owner));
                 derived.push(Derived { id, origin: origin.map(|origin| (*origin).clone()) });
-            } else if change.role() == Role::Endpoints {
-                // Endpoints name no owner, but a controller makes them from the Service with their name if that has a selector.
-                let service = sibling(&id, "services");
-                let sides = self.read(&service).await?;
-                if sides.earlier.or(sides.current).is_some_and(|service| service.selector.is_some())
-                {
-                    derived.push(Derived { id, origin: Some(service) });
-                }
+            } else if change.role() == Role::Endpoints
+                && self.is_replaceable(change.version()).await?
+            {
+                // Endpoints name no owner, but a controller makes them from the Service with their name.
+                derived.push(Derived { origin: Some(sibling(&id, "services")), id });
             }
         }
         // Dropping a ReplicaSet also drops its Pods, so this takes one pass for each level.
-        for _ in 0..OWNER_LEVELS_MAX {
+        let mut count_before = 0;
+        while count_before != self.changes.len() {
+            count_before = self.changes.len();
             for Derived { id, origin } in &derived {
                 if !origin.as_ref().is_some_and(|origin| self.comes_or_goes(origin)) {
                     self.changes.remove(id);
@@ -120,66 +118,58 @@ impl Planner<'_> {
         Ok(unless(ErrorCode::Compacted, permitted)?.flatten())
     }
 
-    /// A namespace or a definition may be deleted only together with all its contents. They would otherwise stay in the
-    /// store, where no controller cleans them up.
+    /// A container is deleted only if the list has all its contents that Kubernetes has not made, because they disappear with it.
     pub(super) async fn keep_containers_with_contents(&mut self) -> Result<(), Error> {
         let mut deleted = Vec::from_iter(self.changes.values().cloned());
-        deleted.retain(|change| change.role().is_container() && change.action() == Action::Delete);
+        deleted.retain(|change| change.role().is_container() && change.ends_object());
         for container in deleted {
             let contents = self.current.contents(&container.id).await?;
-            if let Some(staying) =
-                contents.iter().find(|object| !self.changes.contains_key(&object.id))
+            let is_wanted = |object: &&Arc<Version>| {
+                !object.is_derived() && !object.is_automatic && !object.role().follows_service()
+            };
+            if let Some(staying) = contents
+                .iter()
+                .filter(is_wanted)
+                .find(|object| !self.changes.contains_key(&object.id))
             {
                 let reason = format!("{} still contains {}", container.id, staying.id);
-                // In the undo of one entry of `remex kube log`, the user may not know of this object, unless it is excepted.
-                let is_conflict =
-                    self.goal.entry.is_some() && !self.goal.selection.excepts(&staying.id);
-                self.leave_out(LeftOut { id: container.id, reason, is_conflict });
+                // In the undo of one entry of `remex kube log`, the user may not know of this object.
+                let is_conflict = self.goal.entry.is_some() && !self.is_excluded(&staying.id);
+                let obstacle = if is_conflict { Obstacle::Conflict } else { Obstacle::Harm };
+                self.leave_out(LeftOut::new(&container.id, reason, obstacle));
             }
         }
         Ok(())
     }
-    /// Warns of the claims that Kubernetes will delete because of the plan, although they are not in it.
-    pub(super) async fn warn_of_erased_claims(&mut self) -> Result<(), Error> {
-        for change in Vec::from_iter(self.changes.values().cloned()) {
-            let Some(current) = change.current.clone() else { continue };
-            let may_own_claims =
-                change.role() == Role::StatefulSet || change.id.resource.is_custom();
-            if !may_own_claims || change.id.namespace.is_none() {
-                continue;
-            }
-            // An object that stays can lose claims only by scaling. A deleted object takes its claims with it.
-            if let Some(earlier) = change.earlier.clone() {
-                if change.role() == Role::StatefulSet
-                    && compute(move || erases_by_scaling(&current, &earlier)).await?
-                {
-                    self.warnings.add(Warning::ScalesClaimsAway, &change.id);
-                }
-                continue;
-            }
-            let claims = self
-                .current
-                .all(Resource::new("", "persistentvolumeclaims"), change.id.namespace.clone())
-                .await;
-            for claim in unless(ErrorCode::Denied, claims)?.unwrap_or_default() {
-                let is_owned =
-                    claim.owners.iter().any(|owner| Some(&owner.uid) == current.uid.as_ref());
-                if is_owned && !self.changes.contains_key(&claim.id) {
-                    self.warnings.add(Warning::CollectedClaim, &claim.id);
-                }
-            }
-        }
-        Ok(())
-    }
-}
 
-/// Returns whether the earlier StatefulSet has fewer replicas, and a policy that deletes the claims of the others.
-fn erases_by_scaling(current: &Version, earlier: &Version) -> bool {
-    let now = current.json();
-    let then = earlier.json();
-    let deletes_claims =
-        then["spec"]["persistentVolumeClaimRetentionPolicy"]["whenScaled"] == "Delete";
-    deletes_claims && then["spec"]["replicas"].as_u64() < now["spec"]["replicas"].as_u64()
+    /// Marks the rows without which the undo is still complete.
+    pub(super) async fn mark_replaceable(&mut self) -> Result<(), Error> {
+        for change in Vec::from_iter(self.changes.values().cloned()) {
+            let is_replaceable =
+                !self.is_named(&change.id) && self.is_replaceable(change.version()).await?;
+            // Kubernetes itself cleans up finished Jobs and Pods.
+            let is_finished = change.version().outcome.is_some();
+            self.changes.insert(
+                change.id.clone(),
+                Change { is_replaceable: is_replaceable || is_finished, ..change },
+            );
+        }
+        Ok(())
+    }
+
+    /// Returns whether Kubernetes makes an object again when it is needed.
+    pub(super) async fn is_replaceable(&mut self, version: &Version) -> Result<bool, Error> {
+        if version.role() == Role::Endpoints {
+            let sides = self.read(&sibling(&version.id, "services")).await?;
+            return Ok(sides
+                .earlier
+                .or(sides.current)
+                .is_some_and(|service| service.selector.is_some()));
+        }
+        Ok(version.is_derived()
+            || version.role() == Role::IpAddress
+            || automatic::is_maintained(&version.id))
+    }
 }
 
 fn node_of(pod: &Version) -> Option<ObjectId> {

@@ -133,7 +133,7 @@ impl Planner<'_> {
         };
         let Some(deleted) = deletion.previous else { return Ok(false) };
         let stored = vec![Stored { id: change.id.clone(), record: deleted }];
-        let deleted = Stored::decode_page(stored, deletion.revision, Version::decode).await?;
+        let deleted = Stored::decode_page(stored, deletion.revision).await?;
         // The API servers had the encoding of the last stored version, which is evidence only if the undo writes the same one.
         Ok(last_start < deletion.revision
             && deleted.iter().all(|last| last.encoding == change.version().encoding))
@@ -272,8 +272,7 @@ impl Planner<'_> {
             while let Some(page) = pages.next().await? {
                 // One at a time, because decoding takes longer than reading.
                 for stored in page {
-                    let decoded =
-                        Stored::decode_page(vec![stored], reader.at, Version::decode).await?;
+                    let decoded = Stored::decode_page(vec![stored], reader.at).await?;
                     if decoded.iter().any(|object| format.is_that_of(object)) {
                         return Ok(Evidence::InUse);
                     }

@@ -9,55 +9,98 @@
 mod belongings;
 mod compare;
 mod controllers;
+mod data;
+mod doomed;
 mod formats;
 mod needs;
+mod omissions;
+pub(super) mod order;
 mod revert;
 mod select;
 mod status;
+mod uids;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use remex_model::{Error, ErrorCode, Revision};
 
 use self::formats::Formats;
-use super::facts::Version;
+use super::facts::{Role, Version, containers};
 use super::read::Reader;
 use super::read::survey::Survey;
 use super::warnings::{Warning, Warnings};
-use super::{Action, Change, OWNER_LEVELS_MAX, Options, addresses, refuse_conflicts};
-use crate::{ObjectId, Selection};
+use super::{Action, Change, Options, addresses, refuse_conflicts};
+use crate::{ObjectId, Resource, Selection};
 
 /// Each round follows at least one level of owners, or one step from an object to its user.
-const ROUNDS_MAX: usize = 2 * OWNER_LEVELS_MAX;
+const ROUNDS_MAX: usize = 16;
 
 /// The state that an undo should reach.
 pub(super) struct Goal {
+    /// What the user has written.
+    pub(super) requested: Selection,
+    /// Where the objects are. For an entry of `remex kube log`, this comes from the history, and `requested` only restricts it.
     pub(super) selection: Selection,
     /// The revision whose state the objects get.
     pub(super) to: Revision,
     /// For the undo of one entry of `remex kube log` or one operation of Helm, its last revision. Later changes of the objects stay.
     pub(super) entry: Option<Revision>,
-    /// See [`Reader::deleted_before`].
-    pub(super) deleted_before: BTreeMap<ObjectId, Revision>,
+    /// If the entry is an undo, the objects that it has written. They replace `selection`.
+    pub(super) reversed: BTreeMap<ObjectId, Span>,
+    /// The objects that were deleted in the same moments as the entry, each with the last revision at which it was intact.
+    pub(super) deleted_together: BTreeMap<ObjectId, Revision>,
     pub(super) options: Options,
 }
 
+/// The revisions that enclose the writes of one object.
+#[derive(Clone, Copy)]
+pub(super) struct Span {
+    pub(super) before: Revision,
+    pub(super) after: Revision,
+}
+
 impl Goal {
-    pub(super) fn new(selection: Selection, to: Revision, options: Options) -> Self {
-        Self { selection, to, entry: None, deleted_before: BTreeMap::new(), options }
+    pub(super) fn new(requested: Selection, to: Revision, options: Options) -> Self {
+        let selection = requested.clone();
+        Self {
+            requested,
+            selection,
+            to,
+            entry: None,
+            reversed: BTreeMap::new(),
+            deleted_together: BTreeMap::new(),
+            options,
+        }
     }
 }
 
 /// An object that differs from its earlier state, and that the undo does not write.
 #[derive(Clone, Debug)]
 pub struct LeftOut {
-    /// The object.
+    /// The object. The name `*` stands for the unknown objects of a kind.
     pub id: ObjectId,
     /// A clause that follows the word "because".
     pub reason: String,
-    /// Whether a newer object or change is in the way. The user must decide whether the undo goes on then.
-    pub is_conflict: bool,
+    /// The kind of the reason.
+    pub obstacle: Obstacle,
+}
+
+/// Why an object is left out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Obstacle {
+    /// A newer object or change is in the way, and the user must decide whether the undo goes on.
+    Conflict,
+    /// A newer object has the name, but does not stop the undo.
+    Replaced,
+    /// Writing the object would do harm, or Remex cannot see whether it would.
+    Harm,
+}
+
+impl LeftOut {
+    pub(super) fn new(id: &ObjectId, reason: impl Into<String>, obstacle: Obstacle) -> Self {
+        Self { id: id.clone(), reason: reason.into(), obstacle }
+    }
 }
 
 /// The result of a [`Planner`].
@@ -79,6 +122,8 @@ pub(super) struct Planner<'a> {
     earlier: Reader<'a>,
     /// A summary of the objects that have changed in the whole cluster. Not every plan needs it, so it is taken at its first use.
     survey: Option<Arc<Survey>>,
+    /// A summary of the current objects that the restored and deleted ones can own, also taken at its first use.
+    neighbors: Option<Arc<Survey>>,
     formats: Formats,
     /// The objects that are left out, in all rounds so far. `None` stands for an object that a controller will replace, so the
     /// user need not hear of it.
@@ -98,6 +143,7 @@ impl<'a> Planner<'a> {
             current,
             earlier,
             survey: None,
+            neighbors: None,
             formats: Formats::default(),
             left_out: BTreeMap::new(),
             changes: BTreeMap::new(),
@@ -115,9 +161,13 @@ impl<'a> Planner<'a> {
             self.warnings = warnings_of_selection.clone();
             Box::pin(self.build(&selected.objects)).await?;
             if self.left_out.len() == left_out_before {
-                Box::pin(self.warn_of_erased_claims()).await?;
                 Box::pin(self.update_statuses()).await?;
                 Box::pin(self.name_other_parts(&selected.unknown)).await?;
+                let vanished = Box::pin(self.name_lost_changes()).await?;
+                Box::pin(self.add_doomed()).await?;
+                Box::pin(self.assign_uids(&vanished)).await?;
+                self.mark_replaceable().await?;
+                self.leave_out_compacted();
                 return self.finish();
             }
         }
@@ -132,7 +182,9 @@ impl<'a> Planner<'a> {
         }
         self.leave_to_controllers().await?;
         self.complete_interrupted_undo(selected.keys()).await?;
-        self.add_belongings().await?;
+        self.add_releases().await?;
+        self.add_dependents(selected.keys()).await?;
+        Box::pin(self.protect_data()).await?;
         // The belongings, which are the dependents and the parts of Helm releases, have needs too, so they come first. In the reverse
         // order, an owner that is restored only as a need would bring back all its other dependents.
         while let Some(id) = self.open.pop() {
@@ -152,7 +204,7 @@ impl<'a> Planner<'a> {
     fn finish(mut self) -> Result<Planned, Error> {
         let left_out = Vec::from_iter(self.left_out.into_values().flatten());
         if !self.goal.options.skips_conflicts {
-            let conflicts = left_out.iter().filter(|object| object.is_conflict);
+            let conflicts = left_out.iter().filter(|object| object.obstacle == Obstacle::Conflict);
             refuse_conflicts(&Vec::from_iter(conflicts.map(|object| object.reason.clone())))?;
         }
         for object in &left_out {
@@ -183,11 +235,11 @@ impl<'a> Planner<'a> {
     }
 
     fn leave_out_because(&mut self, id: &ObjectId, reason: impl Into<String>) {
-        self.leave_out(LeftOut { id: id.clone(), reason: reason.into(), is_conflict: false });
+        self.leave_out(LeftOut::new(id, reason, Obstacle::Harm));
     }
 
     fn leave_out_conflict(&mut self, id: &ObjectId, reason: String) {
-        self.leave_out(LeftOut { id: id.clone(), reason, is_conflict: true });
+        self.leave_out(LeftOut::new(id, reason, Obstacle::Conflict));
     }
 
     /// Leaves out an object that its controller creates again when it is needed.
@@ -198,15 +250,46 @@ impl<'a> Planner<'a> {
 
     /// Returns whether the user has excepted an object, or the planner has left it out.
     fn is_excluded(&self, id: &ObjectId) -> bool {
-        self.left_out.contains_key(id) || self.goal.selection.excepts(id)
+        let is_compacted = self.earlier.compacted.contains(&id.resource)
+            || self.current.compacted.contains(&id.resource);
+        is_compacted || self.left_out.contains_key(id) || self.goal.selection.excepts(id)
     }
 
-    /// Returns whether the user has written the kind of an object. `all` does not count.
+    /// Names the selected kinds whose history is too short, unless controllers make all their objects.
+    fn leave_out_compacted(&mut self) {
+        let compacted: BTreeSet<Resource> = &self.earlier.compacted | &self.current.compacted;
+        for resource in compacted {
+            let is_replaceable = matches!(
+                Role::of(&resource),
+                Role::EndpointSlice | Role::IpAddress | Role::ControllerRevision
+            );
+            let id = ObjectId { resource, namespace: None, name: "*".to_owned() };
+            if !is_replaceable && !self.goal.selection.excepts(&id) {
+                self.leave_out_because(&id, "the history of this kind does not go back so far; use --from-backup, or accept it with --except");
+            }
+        }
+    }
+
+    /// Returns whether the user's own words have the kind of an object. Neither `all` nor the revision of an entry counts.
+    fn is_kind_requested(&self, id: &ObjectId) -> bool {
+        self.goal.requested.parts.iter().any(|part| !part.is_implied && part.contains(id))
+    }
+
+    /// Returns whether the user's options admit a version, or select its namespace or definition by their kind.
+    fn is_requested(&self, version: &Version) -> bool {
+        let requested = &self.goal.requested;
+        let is_direct = requested.contains(&version.id)
+            && requested.matches_facts(&version.labels, version.release.as_ref());
+        is_direct
+            || containers(&version.id).iter().any(|container| self.is_kind_requested(container))
+    }
+
+    /// Returns whether the user has written the kind of an object, or the revision of its entry. `all` does not count.
     fn is_kind_selected(&self, id: &ObjectId) -> bool {
         self.goal.selection.parts.iter().any(|part| !part.is_implied && part.contains(id))
     }
 
-    /// Returns whether the user has written the name of an object.
+    /// Returns whether the user has written the name of an object, or the revision of its entry.
     fn is_named(&self, id: &ObjectId) -> bool {
         self.goal.selection.parts.iter().any(|part| part.name.is_some() && part.contains(id))
     }

@@ -8,6 +8,7 @@
 //!
 //! A *derived* object is made from its owner by a built-in controller. An object is *named* if the user has written its name.
 
+use std::fmt::Display;
 use std::sync::Arc;
 
 use remex_model::Error;
@@ -37,12 +38,12 @@ impl Planner<'_> {
         selected: impl Iterator<Item = &ObjectId>,
     ) -> Result<(), Error> {
         for id in selected {
-            let Sides { current: Some(_), earlier: Some(earlier) } = self.read(id).await? else {
-                continue;
-            };
             if self.is_excluded(id) {
                 continue;
             }
+            let Sides { current: Some(_), earlier: Some(earlier) } = self.read(id).await? else {
+                continue;
+            };
             // Only the containers and the volume of a claim are written after the object that needs them.
             self.add_containers(&earlier).await?;
             if earlier.role() == Role::Claim {
@@ -64,7 +65,11 @@ impl Planner<'_> {
             self.add_used(earlier).await?;
         }
         match current {
-            Some(service) if service.role() == Role::Service => {
+            // If it has finalizers, the API server releases them at the end of its deletion.
+            Some(service)
+                if service.role() == Role::Service
+                    && (earlier.is_some() || !service.needs_cleanup) =>
+            {
                 self.release_attachments(&service, earlier.as_deref()).await
             }
             _ => Ok(()),
@@ -87,7 +92,7 @@ impl Planner<'_> {
     }
 
     /// Leaves out an object because `missing` does not come back. A derived one gets no warning, unless it is named.
-    fn leave_out_without(&mut self, version: &Version, missing: &ObjectId) {
+    fn leave_out_without(&mut self, version: &Version, missing: impl Display) {
         if version.is_derived() && !self.is_named(&version.id) {
             self.leave_out_silently(&version.id);
         } else {
@@ -127,10 +132,29 @@ impl Planner<'_> {
                     );
                     self.leave_out_conflict(&version.id, reason);
                 }
+                Need::Exists(volume) if self.goal.options.is_for_kubectl => {
+                    self.rebind(volume, version).await?
+                }
                 Need::Excluded => self.leave_out_without(version, &id),
                 Need::Exists(_) | Need::Planned | Need::Absent => {}
             }
         }
+        Ok(())
+    }
+
+    /// `kubectl` gives a deleted claim a new UID, so its volume needs a manifest without the old one.
+    async fn rebind(&mut self, volume: Arc<Version>, claim: &Version) -> Result<(), Error> {
+        let id = volume.id.clone();
+        if self.current.get(&claim.id).await?.is_some() {
+            return Ok(());
+        }
+        if self.is_excluded(&id) {
+            self.leave_out_because(&claim.id, format!("{id} would not accept its new UID"));
+            return Ok(());
+        }
+        self.warnings.add(Warning::Rebound, &id);
+        let sides = Sides { current: Some(Arc::clone(&volume)), earlier: Some(volume) };
+        self.add(&id, Some(format!("needed by {}", claim.id)), sides);
         Ok(())
     }
 
@@ -143,7 +167,13 @@ impl Planner<'_> {
                 continue;
             }
             let Some(owner) = self.earlier.owner(id, reference, version.at).await? else {
-                self.warnings.add(Warning::Orphan, id);
+                // An object that exists with this owner is in no greater danger after its change.
+                let existing = self.current.get_alive(id).await?;
+                if !existing.is_some_and(|it| {
+                    it.owners.iter().any(|owner| owner.identity == reference.identity)
+                }) {
+                    self.leave_out_without(version, format!("its owner {}", reference.name));
+                }
                 continue;
             };
             match self.require(&owner.id, version).await? {
@@ -235,7 +265,11 @@ impl Planner<'_> {
                 Role::IpAddress => current.binding == Some(service.id.describe()),
                 _ => earlier.is_none(),
             };
-            if is_released && !kept.contains(&id) && !self.changes.contains_key(&id) {
+            if is_released
+                && !kept.contains(&id)
+                && !self.changes.contains_key(&id)
+                && !self.is_excluded(&id)
+            {
                 let sides = Sides { current: Some(current), earlier: None };
                 self.add(&id, Some(format!("part of {}", service.id)), sides);
             }

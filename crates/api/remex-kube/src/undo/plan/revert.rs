@@ -11,7 +11,8 @@ use remex_ops::compute;
 use super::{Planner, Sides};
 use crate::ObjectId;
 use crate::object::{Draft, LAST_APPLIED};
-use crate::undo::facts::{BOOKKEEPING, Version};
+use crate::undo::check::find_lost_field;
+use crate::undo::facts::{BOOKKEEPING, Role, Version};
 use crate::undo::warnings::Warning;
 
 impl Planner<'_> {
@@ -21,12 +22,19 @@ impl Planner<'_> {
         id: &ObjectId,
         entry: Revision,
     ) -> Result<Option<Sides>, Error> {
-        let Sides { current, earlier: before } = self.read(id).await?;
+        let Sides { current, earlier: mut before } = self.read(id).await?;
+        let span = self.goal.reversed.get(id);
+        let entry = span.map_or(entry, |span| span.after);
+        // If an undo has canceled a deletion, its reverse is a deletion.
+        if span.is_some() {
+            before = before.filter(|version| !version.is_deleting);
+        }
         let after = self.read_after(id, entry).await?;
         match (before, after) {
             (None, None) => Ok(None),
+            (_, Some(_)) if self.goal.options.restores_only => Ok(None),
             (Some(before), None) => Ok(revert_deletion(current, before)),
-            (None, Some(after)) => Ok(self.revert_creation(current, &after)),
+            (None, Some(after)) => self.revert_creation(current, after).await,
             (Some(before), Some(after)) if before.has_content_of(&after) => Ok(None),
             (Some(before), Some(after)) => self.revert_change(current, before, after, entry).await,
         }
@@ -42,18 +50,34 @@ impl Planner<'_> {
     }
 
     /// Returns the deletion of the object that the entry has created. `None` if it is already gone.
-    fn revert_creation(
+    async fn revert_creation(
         &mut self,
         current: Option<Arc<Version>>,
-        created: &Version,
-    ) -> Option<Sides> {
+        created: Version,
+    ) -> Result<Option<Sides>, Error> {
         // Another object with the same name is no part of the entry.
-        let current = current.filter(|current| current.is_same_object(created))?;
-        // This is no conflict, because controllers complete many objects after their creation.
-        if !current.has_content_of(created) {
-            self.warnings.add(Warning::ChangedSince, &current.id);
+        let Some(current) = current.filter(|current| current.is_same_object(&created)) else {
+            return Ok(None);
+        };
+        let id = &current.id;
+        let is_of_controller = current.controller().is_some()
+            || current.role().follows_service()
+            || current.role() == Role::Pod;
+        if !current.has_content_of(&created) && !is_of_controller {
+            // Controllers complete many new objects. But a restored object was complete, so a change of it is new work.
+            let newest = Arc::clone(&current);
+            let has_new_work =
+                move || !newest.is_readable() || find_lost_field(None, &newest, &created).is_some();
+            if self.goal.reversed.contains_key(id) && compute(has_new_work).await? {
+                self.leave_out_conflict(
+                    id,
+                    format!("{} was changed after the undo had restored it", id.describe()),
+                );
+                return Ok(None);
+            }
+            self.warnings.add(Warning::ChangedSince, id);
         }
-        Some(Sides { current: Some(current), earlier: None })
+        Ok(Some(Sides { current: Some(current), earlier: None }))
     }
 
     /// Takes back the fields that the entry has changed. It is a conflict if one of them has changed again, or the object is deleted.

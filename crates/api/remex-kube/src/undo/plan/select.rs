@@ -15,7 +15,7 @@ use super::Planner;
 use crate::undo::facts::{Role, Version};
 use crate::undo::read::Source;
 use crate::undo::warnings::Warning;
-use crate::{ObjectId, Release};
+use crate::{ObjectId, Release, Resource};
 
 #[derive(Default)]
 pub(super) struct Selected {
@@ -27,6 +27,51 @@ pub(super) struct Selected {
 
 impl Planner<'_> {
     pub(super) async fn select(&mut self) -> Result<Selected, Error> {
+        let mut selected = Selected::default();
+        if self.goal.reversed.is_empty() {
+            selected = self.search().await?;
+        }
+        for (id, span) in &self.goal.reversed {
+            // The reader keeps this version, so the planner sees each object as it was just before the undo wrote it.
+            self.earlier.get_at(id, span.before).await?;
+            selected.objects.insert(id.clone(), None);
+        }
+        self.check_exceptions(&selected).await?;
+        self.restrict(&mut selected).await?;
+        Ok(selected)
+    }
+
+    /// Removes the objects of an entry, and the contents of a container, that the user's options do not admit.
+    async fn restrict(&mut self, selected: &mut Selected) -> Result<(), Error> {
+        let mut first_removed = None;
+        for id in Vec::from_iter(selected.objects.keys().cloned()) {
+            // The contents of a chart's namespace or definition have no annotations of Helm, but disappear with it.
+            let is_in_release = self.goal.requested.release.is_some()
+                && self.goal.requested.labels.is_empty()
+                && selected.objects[&id].is_some();
+            if self.is_excluded(&id) || is_in_release {
+                continue;
+            }
+            let sides = self.read(&id).await?;
+            let versions = Vec::from_iter(sides.earlier.into_iter().chain(sides.current));
+            if !versions.is_empty() && !versions.iter().any(|version| self.is_requested(version)) {
+                selected.objects.remove(&id);
+                first_removed.get_or_insert(id);
+            }
+        }
+        selected.unknown.retain(|id| self.goal.requested.contains(id));
+        let Some(example) = first_removed.filter(|_| selected.objects.is_empty()) else {
+            return Ok(());
+        };
+        let detail = format!(
+            "the options select no object of this revision, which has changed {}",
+            example.describe()
+        );
+        Err(Error::new(ErrorCode::KeyNotFound, detail)
+            .hint("check the namespace, the kinds and the labels"))
+    }
+
+    async fn search(&mut self) -> Result<Selected, Error> {
         self.rewind().await?;
         let selection = &self.goal.selection;
         let candidates = match &selection.release {
@@ -46,11 +91,13 @@ impl Planner<'_> {
                 && selection.matches_facts(&version.labels, version.release.as_ref())
             {
                 selected.objects.insert(version.id.clone(), None);
-            } else if !version.is_readable() {
+            } else if !version.is_readable() && version.release.is_none() {
                 selected.unknown.insert(version.id.clone());
             }
         }
-        let is_empty = selected.objects.is_empty() && selected.unknown.is_empty();
+        let is_empty = selected.objects.is_empty()
+            && selected.unknown.is_empty()
+            && self.earlier.compacted.is_empty();
         if is_empty && self.goal.entry.is_none() && !self.has_selected_release().await? {
             // A mistyped namespace has a better message, with a suggestion. The check is not for a backup, whose namespace may
             // have been deleted before the history of the store begins.
@@ -63,7 +110,6 @@ impl Planner<'_> {
         for id in selection.parts.iter().filter_map(|part| part.object()) {
             self.check_existence(&id).await?;
         }
-        self.check_exceptions().await?;
         self.add_contents(&mut selected).await?;
         Ok(selected)
     }
@@ -86,11 +132,15 @@ impl Planner<'_> {
     async fn find_in_release(&mut self, release: &Release) -> Result<Vec<Arc<Version>>, Error> {
         // The survey has a sketch, which is a short summary, of the objects that have changed since the earlier moment.
         let survey = self.survey().await?;
-        if survey.is_incomplete {
+        if survey.is_partly_denied {
             let detail = "the objects of a release can be anywhere, so the undo must be allowed to read all keys of Kubernetes";
             return Err(Error::new(ErrorCode::Denied, detail)
                 .hint("select the objects by their namespace or their labels"));
         }
+        // The Pods and ReplicaSets of a release come from its workloads.
+        let is_in_charts =
+            |resource: &&Resource| !matches!(Role::of(resource), Role::Pod | Role::ReplicaSet);
+        self.earlier.compacted.extend(survey.compacted.iter().filter(is_in_charts).cloned());
         let mut versions = Vec::new();
         for sketch in &survey.sketches {
             let may_belong = match &sketch.release {
@@ -139,6 +189,10 @@ impl Planner<'_> {
     /// Returns the contents of a selected container that the undo must look at.
     async fn find_contents(&mut self, container: &ObjectId) -> Result<Vec<Arc<Version>>, Error> {
         let earlier = self.earlier.get(container).await?;
+        // Such a container is not deleted, so its contents stay too.
+        if earlier.is_none() && !self.is_kind_requested(container) {
+            return Ok(Vec::new());
+        }
         let (Some(earlier), Some(current)) = (&earlier, self.current.get_alive(container).await?)
         else {
             // The undo restores or deletes the container, so the contents of both moments count.
@@ -153,7 +207,10 @@ impl Planner<'_> {
         // The container exists. If it was deleted in between, a user or an interrupted undo has brought it back empty.
         let was_deleted = match self.goal.entry {
             Some(entry) => self.read_after(container, entry).await?.is_none(),
-            None => !current.is_same_object(earlier),
+            None => {
+                !current.is_same_object(earlier)
+                    || current.record.create_revision != earlier.record.create_revision
+            }
         };
         let mut missing = Vec::new();
         if was_deleted {
@@ -167,22 +224,30 @@ impl Planner<'_> {
     }
 
     /// Fails if an object in `--except` does not exist, because a mistyped exception would protect nothing.
-    async fn check_exceptions(&mut self) -> Result<(), Error> {
+    async fn check_exceptions(&mut self, selected: &Selected) -> Result<(), Error> {
         let selection = &self.goal.selection;
         // The command sends only a part of a backup, which lacks the excepted objects.
         if matches!(self.earlier.source, Source::Backup(_)) {
             return Ok(());
         }
-        let of_parts = selection.parts.iter().find_map(|part| part.namespace.clone());
-        let of_release = selection.release.as_ref().and_then(|release| release.namespace.clone());
-        let namespace = selection.namespace.clone().or(of_parts).or(of_release);
+        let namespaces =
+            BTreeSet::from_iter(selected.objects.keys().map(|id| id.namespace.clone()));
         for part in &selection.excepted {
             let Some(mut id) = part.object() else { continue };
-            if part.is_namespaced {
-                let Some(namespace) = &namespace else { continue };
-                id.namespace = Some(namespace.clone());
+            let mut candidates = namespaces.clone();
+            candidates.extend([None, selection.namespace.clone()]);
+            candidates.retain(|namespace| namespace.is_some() == part.is_namespaced);
+            // The object may be in any namespace of the undo. Its history also shows an object that exists at neither moment.
+            let mut is_known = candidates.is_empty();
+            for namespace in candidates {
+                id.namespace = namespace;
+                let key = selection.registry.key(&id);
+                is_known = is_known
+                    || self.current.source.last_change(&key, self.current.at).await?.is_some();
             }
-            self.check_existence(&id).await?;
+            if !is_known {
+                self.check_existence(&id).await?;
+            }
         }
         Ok(())
     }

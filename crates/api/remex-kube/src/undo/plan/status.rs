@@ -6,13 +6,13 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use remex_model::{Error, ErrorCode, Revision};
+use remex_model::{Error, ErrorCode};
 use remex_ops::compute;
 
 use super::Planner;
 use crate::object::{Draft, Tree};
 use crate::undo::facts::{Outcome, Role, Version};
-use crate::undo::read::unless;
+use crate::undo::read::{before, unless};
 use crate::undo::warnings::Warning;
 use crate::undo::write::as_update_of;
 use crate::undo::{Action, Change};
@@ -24,7 +24,7 @@ impl Planner<'_> {
     pub(super) async fn update_statuses(&mut self) -> Result<(), Error> {
         let mut restores = Vec::from_iter(self.changes.values().cloned());
         restores.retain(|change| change.action() == Action::Restore);
-        // The UIDs of the Jobs that get their last status instead of that of the earlier moment.
+        // The Jobs that get their last status instead of that of the earlier moment.
         let mut advanced_jobs = BTreeSet::new();
         for change in restores {
             let mut version = Arc::clone(change.version());
@@ -32,7 +32,7 @@ impl Planner<'_> {
                 && let Some(advanced) = self.with_last_status(&change).await?
             {
                 if version.role() == Role::Job {
-                    advanced_jobs.extend(version.uid.clone());
+                    advanced_jobs.extend(version.identity.clone());
                 }
                 version = advanced;
             }
@@ -47,7 +47,7 @@ impl Planner<'_> {
         // The last status of a Job has already counted its Pods of the earlier moment, which would run again.
         self.changes.retain(|_, change| {
             let job = change.version().controller();
-            change.role() != Role::Pod || !job.is_some_and(|uid| advanced_jobs.contains(uid))
+            change.role() != Role::Pod || !job.is_some_and(|job| advanced_jobs.contains(job))
         });
         Ok(())
     }
@@ -72,9 +72,8 @@ impl Planner<'_> {
         let Some(last_change) = last_change else { return Ok(None) };
         let mut written = last_change.revision;
         for _ in 0..VERSIONS_MAX {
-            let before = Revision(written.get().saturating_sub(1));
             let version =
-                unless(ErrorCode::Compacted, self.current.read(&change.id, before).await)?
+                unless(ErrorCode::Compacted, self.current.read(&change.id, before(written)).await)?
                     .flatten();
             let Some(version) = version.filter(|version| version.is_same_object(change.version()))
             else {

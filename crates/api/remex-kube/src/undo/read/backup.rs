@@ -143,14 +143,15 @@ async fn find_belongings(
         BTreeSet::from_iter(selected.iter().filter_map(|version| version.id.namespace.clone()));
     namespaces.extend(releases.iter().filter_map(|release| release.namespace.clone()));
     // The survey has a sketch of the objects in the backup: a short summary with their owners and their release.
-    let survey = Survey::take(reader, reader.at, &namespaces).await?;
+    let survey = Survey::of_changes(reader, reader.at, &namespaces).await?;
 
     let is_included = |release: &Release| releases.iter().any(|wanted| wanted.includes(release));
     let members =
         survey.sketches.iter().filter(|sketch| sketch.release.as_ref().is_some_and(is_included));
     let mut sketches = Vec::from_iter(members);
-    let mut owners = BTreeSet::from_iter(selected.iter().filter_map(|version| version.uid.clone()));
-    owners.extend(sketches.iter().filter_map(|sketch| sketch.uid.clone()));
+    let mut owners =
+        BTreeSet::from_iter(selected.iter().filter_map(|version| version.identity.clone()));
+    owners.extend(sketches.iter().filter_map(|sketch| sketch.identity.clone()));
     sketches.extend(survey.dependents(owners));
     let mut found = Vec::new();
     for sketch in sketches {

@@ -5,12 +5,12 @@
 //!
 //! A *definition* is a CustomResourceDefinition. Namespaces and definitions are *containers*: other objects exist only while they do.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use remex_model::{Error, ErrorCode, KeyRange, Revision};
 
-use super::{Budget, Source, Stored, unless};
+use super::{Budget, Folder, OBJECT_BYTES, Source, Stored, before, unless};
 use crate::names::{RECORD_PREFIX, definitions};
 use crate::undo::facts::{Owner, Role, Version, defined_resource};
 use crate::{ObjectId, Part, Registry, Release, Resource, Selection};
@@ -24,6 +24,8 @@ pub(in crate::undo) struct Reader<'a> {
     /// Objects that were deleted just before the moment, each with a revision at which it still existed. They count as
     /// existing if they are asked for by name, but are in no selection.
     pub(in crate::undo) deleted_before: BTreeMap<ObjectId, Revision>,
+    /// The resources that a selection had to skip, because their history does not reach the moment.
+    pub(in crate::undo) compacted: BTreeSet<Resource>,
     /// `None` stands for an object that does not exist.
     objects: BTreeMap<ObjectId, Option<Arc<Version>>>,
     /// All existing objects of these selections are in `objects`.
@@ -40,6 +42,7 @@ impl<'a> Reader<'a> {
             at,
             skips_deletions: false,
             deleted_before: BTreeMap::new(),
+            compacted: BTreeSet::new(),
             objects: BTreeMap::new(),
             complete: Vec::new(),
             custom_resources: None,
@@ -96,34 +99,41 @@ impl<'a> Reader<'a> {
                 .collect());
         }
         let mut found = Vec::new();
-        for range in self.ranges(selection, at).await? {
-            let mut pages = self.source.pages(self.registry, range, at);
-            while let Some(mut page) = pages.next().await? {
-                page.retain(|stored| is_selected(selection, &stored.id));
-                for version in Stored::decode_page(page, at, Version::decode).await? {
-                    if selection.labels.matches(&version.labels) || !version.is_readable() {
-                        found.push(self.keep(version).await?);
-                    }
+        let mut is_complete = selection.labels.is_empty();
+        for Folder { resource, range } in self.source.folders(selection, &[at]).await? {
+            // One kind among many must not stop the undo of the others.
+            let is_one_of_many = resource.is_some() && selection.parts.len() != 1;
+            match self.select_in(range, selection, at).await {
+                Err(error) if error.code == ErrorCode::Compacted && is_one_of_many => {
+                    self.compacted.extend(resource);
+                    is_complete = false;
                 }
+                selected => found.extend(selected?),
             }
         }
-        if selection.labels.is_empty() {
+        if is_complete {
             self.complete.push(selection.clone());
         }
         Ok(found)
     }
 
-    /// Returns the key ranges in which the selected objects can be.
-    async fn ranges(&self, selection: &Selection, at: Revision) -> Result<Vec<KeyRange>, Error> {
-        if !selection.parts.is_empty() {
-            return Ok(selection.ranges_of_parts());
+    async fn select_in(
+        &mut self,
+        range: KeyRange,
+        selection: &Selection,
+        at: Revision,
+    ) -> Result<Vec<Arc<Version>>, Error> {
+        let mut found = Vec::new();
+        let mut pages = self.source.pages(self.registry, range, at);
+        while let Some(mut page) = pages.next().await? {
+            page.retain(|stored| is_selected(selection, &stored.id));
+            for version in Stored::decode_page(page, at).await? {
+                if selection.labels.matches(&version.labels) || !version.is_readable() {
+                    found.push(self.keep(version).await?);
+                }
+            }
         }
-        let ranges = match self.source {
-            Source::Store(call) => selection.ranges(call, &[at]).await?,
-            Source::Backup(_) => vec![selection.range()],
-        };
-        // Events, leases and Nodes have a shorter history, so a read of the past could fail because of them.
-        Ok(ranges.iter().flat_map(|range| self.registry.lasting(range)).collect())
+        Ok(found)
     }
 
     /// Reads the objects of a resource in one namespace, or in all of them.
@@ -140,15 +150,7 @@ impl<'a> Reader<'a> {
         &mut self,
         id: &ObjectId,
     ) -> Result<Vec<Arc<Version>>, Error> {
-        let selection = match (Role::of(&id.resource), defined_resource(&id.name)) {
-            (Role::Namespace, _) => Selection {
-                registry: self.registry.clone(),
-                namespace: Some(id.name.clone()),
-                ..Selection::default()
-            },
-            (Role::Definition, Some(resource)) => self.selection_of(resource, None),
-            _ => return Ok(Vec::new()),
-        };
+        let Some(selection) = self.selection_of_contents(id) else { return Ok(Vec::new()) };
         // If the container was being deleted, its contents were complete only before that.
         let at = self.get(id).await?.map_or(self.at, |container| container.at);
         self.select(&selection, at).await
@@ -176,7 +178,7 @@ impl<'a> Reader<'a> {
                 .keys()
                 .filter(|id| id.resource == claims && id.namespace == namespace);
             candidates.extend(deleted.cloned());
-            used.extend(candidates.into_iter().filter(|id| version.has_claim(id)));
+            used.extend(candidates.into_iter().filter(|id| version.replica_of_claim(id).is_some()));
         }
         Ok(used)
     }
@@ -222,6 +224,8 @@ impl<'a> Reader<'a> {
             };
             records.extend(self.names_beginning_with(&start, at).await?);
         }
+        // The records of a release `web.v2` begin like those of `web`.
+        records.retain(|id| Release::of_record(id).is_some_and(|found| found.name == release.name));
         Ok(records)
     }
 
@@ -262,7 +266,7 @@ impl<'a> Reader<'a> {
             if is_known_absent {
                 return Ok(None);
             }
-            self.budget.count_object(0)?;
+            self.budget.count_bytes(OBJECT_BYTES)?;
             self.objects.insert(id.clone(), None);
             return Ok(None);
         };
@@ -290,7 +294,7 @@ impl<'a> Reader<'a> {
                 let found = unless(ErrorCode::Compacted, self.get_at(&id, at).await)?.flatten();
                 // The UID of an encrypted object is unknown, so its name must suffice.
                 if let Some(found) = found
-                    && found.uid.as_ref().is_none_or(|uid| *uid == owner.uid)
+                    && found.identity.as_ref().is_none_or(|identity| *identity == owner.identity)
                 {
                     return Ok(Some(found));
                 }
@@ -312,6 +316,20 @@ impl<'a> Reader<'a> {
         Ok(resources)
     }
 
+    /// Selects all objects in a namespace, or in the cluster.
+    pub(in crate::undo) fn selection_of_all(&self, namespace: Option<String>) -> Selection {
+        Selection { registry: self.registry.clone(), namespace, ..Selection::default() }
+    }
+
+    /// Returns `None` unless the object is a container.
+    pub(in crate::undo) fn selection_of_contents(&self, id: &ObjectId) -> Option<Selection> {
+        match Role::of(&id.resource) {
+            Role::Namespace => Some(self.selection_of_all(Some(id.name.clone()))),
+            Role::Definition => Some(self.selection_of(defined_resource(&id.name)?, None)),
+            _ => None,
+        }
+    }
+
     fn selection_of(&self, resource: Resource, namespace: Option<String>) -> Selection {
         let is_namespaced = namespace.is_some();
         let part = Part { resource, namespace, name: None, is_namespaced, is_implied: false };
@@ -323,18 +341,27 @@ impl<'a> Reader<'a> {
         if let Some(Some(known)) = self.objects.get(&version.id) {
             return Ok(Arc::clone(known));
         }
-        while self.skips_deletions && version.is_deleting {
+        if self.skips_deletions {
+            version = self.skip_deletion(version).await?;
+        }
+        self.budget.count_object(&version)?;
+        let version = Arc::new(version);
+        self.objects.insert(version.id.clone(), Some(Arc::clone(&version)));
+        Ok(version)
+    }
+
+    /// Goes back to the last version without a `deletionTimestamp`, as far as the history allows.
+    pub(super) async fn skip_deletion(&self, mut version: Version) -> Result<Version, Error> {
+        while version.is_deleting {
             let written = version.record.mod_revision;
-            let before = Revision(written.get().saturating_sub(1));
-            match unless(ErrorCode::Compacted, self.read(&version.id, before).await)?.flatten() {
+            match unless(ErrorCode::Compacted, self.read(&version.id, before(written)).await)?
+                .flatten()
+            {
                 // An extract of a backup has the same record at all revisions, so the loop would never end.
                 Some(older) if older.record.mod_revision < written => version = older,
                 _ => break,
             }
         }
-        self.budget.count_object(version.bytes().len())?;
-        let version = Arc::new(version);
-        self.objects.insert(version.id.clone(), Some(Arc::clone(&version)));
         Ok(version)
     }
 
@@ -348,7 +375,7 @@ impl<'a> Reader<'a> {
             return Ok(None);
         };
         let stored = Stored { id: id.clone(), record };
-        Ok(Stored::decode_page(vec![stored], at, Version::decode).await?.pop())
+        Ok(Stored::decode_page(vec![stored], at).await?.pop())
     }
 }
 

@@ -1,5 +1,7 @@
 //! [`Source`]: the keys of the store or of a backup.
 
+use std::collections::VecDeque;
+
 use remex_model::auth::Verb;
 use remex_model::{
     Consistency, Error, ErrorCode, Get, HistoryPosition, Item, Key, KeyRange, List, ListResponse,
@@ -8,10 +10,13 @@ use remex_model::{
 use remex_ops::{Call, compute};
 
 use super::{Budget, unless};
-use crate::{ObjectId, Registry};
+use crate::undo::facts::Version;
+use crate::{ObjectId, Registry, Resource, Selection};
 
 /// Number of keys in one read.
 const PAGE_KEYS: usize = 500;
+/// A page ends after values of this size, because a budget counts its objects only after all of them are decoded.
+const PAGE_BYTES: usize = 256 << 10;
 
 /// The keys of a backup.
 pub trait Backup: Sync {
@@ -35,8 +40,12 @@ pub(in crate::undo) struct Stored {
     pub(in crate::undo) record: Record,
 }
 
-/// Turns a stored object and the revision of its read into a decoded type, such as `Version` or `Pod`.
-pub(in crate::undo) type Decode<T> = fn(ObjectId, Record, Revision) -> T;
+/// Keys of one resource. Each resource has a history of its own length, so a read of the past covers only one.
+pub(in crate::undo) struct Folder {
+    /// `None` in a backup, which is read as a whole.
+    pub(in crate::undo) resource: Option<Resource>,
+    pub(in crate::undo) range: KeyRange,
+}
 
 impl<'a> Source<'a> {
     pub(in crate::undo) async fn get(
@@ -63,7 +72,7 @@ impl<'a> Source<'a> {
         range: KeyRange,
         at: Revision,
     ) -> Pages<'a> {
-        Pages { source: self, registry, rest: Some(list_at(range, at)) }
+        Pages { source: self, registry, rest: Some(list_at(range, at)), unread: VecDeque::new() }
     }
 
     /// Reads and decodes all objects in a range.
@@ -72,18 +81,40 @@ impl<'a> Source<'a> {
         registry: &'a Registry,
         range: KeyRange,
         at: Revision,
-        decode: Decode<T>,
+        convert: fn(Version) -> T,
     ) -> Result<Vec<T>, Error> {
         let mut budget = Budget::default();
         let mut all = Vec::new();
         let mut pages = self.pages(registry, range, at);
         while let Some(page) = pages.next().await? {
-            for stored in &page {
-                budget.count_object(stored.record.value.bytes.len())?;
-            }
-            all.extend(Stored::decode_page(page, at, decode).await?);
+            let versions = Stored::decode_page(page, at).await?;
+            versions.iter().try_for_each(|version| budget.count_object(version))?;
+            all.extend(compute(move || Vec::from_iter(versions.into_iter().map(convert))).await?);
         }
         Ok(all)
+    }
+
+    /// Returns where the selected objects can be at these revisions. Events, leases and Nodes count only if their kind is selected.
+    pub(in crate::undo) async fn folders(
+        self,
+        selection: &Selection,
+        at: &[Revision],
+    ) -> Result<Vec<Folder>, Error> {
+        let registry = &selection.registry;
+        let mut ranges = match self {
+            _ if !selection.parts.is_empty() => selection.ranges_of_parts(),
+            Self::Store(call) => Box::pin(selection.ranges(call, at)).await?,
+            Self::Backup(_) => vec![selection.range()],
+        };
+        if selection.parts.is_empty() {
+            ranges = ranges.iter().flat_map(|range| registry.lasting(range)).collect();
+        }
+        let to_folder = |range: KeyRange| {
+            let example = Key::new([&range.start[..], b"name"].concat());
+            let id = registry.parse(&example).filter(|_| matches!(self, Self::Store(_)));
+            Folder { resource: id.map(|id| id.resource), range }
+        };
+        Ok(ranges.into_iter().map(to_folder).collect())
     }
 
     /// Returns the parts of a range that the caller may read.
@@ -121,17 +152,29 @@ impl<'a> Source<'a> {
 }
 
 impl Stored {
+    /// Takes the first objects of a queue, up to [`PAGE_BYTES`].
+    pub(super) fn take_page(queue: &mut VecDeque<Self>) -> Vec<Self> {
+        let mut page = Vec::new();
+        let mut bytes = 0;
+        while bytes < PAGE_BYTES
+            && let Some(stored) = queue.pop_front()
+        {
+            bytes += stored.record.value.bytes.len();
+            page.push(stored);
+        }
+        page
+    }
+
     /// Decodes objects on a thread that may block.
-    pub(in crate::undo) async fn decode_page<T: Send + 'static>(
+    pub(in crate::undo) async fn decode_page(
         page: Vec<Self>,
         at: Revision,
-        decode: Decode<T>,
-    ) -> Result<Vec<T>, Error> {
+    ) -> Result<Vec<Version>, Error> {
         if page.is_empty() {
             return Ok(Vec::new());
         }
         compute(move || {
-            page.into_iter().map(|stored| decode(stored.id, stored.record, at)).collect()
+            page.into_iter().map(|stored| Version::decode(stored.id, stored.record, at)).collect()
         })
         .await
     }
@@ -143,6 +186,8 @@ pub(in crate::undo) struct Pages<'a> {
     registry: &'a Registry,
     /// The read of the next page. `None` after the last one.
     rest: Option<List>,
+    /// What the last read has returned beyond one page.
+    unread: VecDeque<Stored>,
 }
 
 impl Pages<'_> {
@@ -156,6 +201,9 @@ impl Pages<'_> {
 
     /// Returns `None` after the last page. An earlier page can be empty.
     pub(in crate::undo) async fn next(&mut self) -> Result<Option<Vec<Stored>>, Error> {
+        if !self.unread.is_empty() {
+            return Ok(Some(Stored::take_page(&mut self.unread)));
+        }
         let Some(list) = self.rest.take() else { return Ok(None) };
         let page = match self.source {
             Source::Store(call) => call.list(list.clone(), Consistency::Stale).await?,
@@ -168,7 +216,8 @@ impl Pages<'_> {
         }
         let identify =
             |Item { key, record }| Some(Stored { id: self.registry.parse(&key)?, record });
-        Ok(Some(page.items.into_iter().filter_map(identify).collect()))
+        self.unread = page.items.into_iter().filter_map(identify).collect();
+        Ok(Some(Stored::take_page(&mut self.unread)))
     }
 }
 

@@ -4,8 +4,8 @@
 use super::*;
 use crate::undo::read::Source;
 
-const DATABASE: &str = "statefulsets/shop/db";
-const CLAIM: &str = "persistentvolumeclaims/shop/data-db-0";
+pub(super) const DATABASE: &str = "statefulsets/shop/db";
+pub(super) const CLAIM: &str = "persistentvolumeclaims/shop/data-db-0";
 const NODE: &str = "minions/one";
 
 fn with_version(mut object: Value, api_version: &str) -> Value {
@@ -13,7 +13,7 @@ fn with_version(mut object: Value, api_version: &str) -> Value {
     object
 }
 
-fn with_status(mut object: Value, status: Value) -> Value {
+pub(super) fn with_status(mut object: Value, status: Value) -> Value {
     object["status"] = status;
     object
 }
@@ -23,11 +23,11 @@ fn definition(versions: &[&str]) -> Value {
     with_status(object("crd", json!({"versions": listed})), json!({"storedVersions": versions}))
 }
 
-fn left_out(plan: &Plan) -> String {
+pub(super) fn left_out(plan: &Plan) -> String {
     Vec::from_iter(plan.left_out.iter().map(|object| object.id.to_string())).join(", ")
 }
 
-fn database() -> Value {
+pub(super) fn database() -> Value {
     let mut set = workload("db", "db", json!({}));
     set["spec"]["volumeClaimTemplates"] = json!([{"metadata": {"name": "data"}}]);
     set
@@ -110,7 +110,7 @@ async fn last_encrypted_object_is_left_out_after_a_restart_of_the_api_server() {
 #[tokio::test]
 async fn claim_returns_before_its_stateful_set_and_never_has_a_missing_owner() {
     let store = Store::new().await;
-    let claim = owned("claim", "apps/v1", "StatefulSet", "db");
+    let mut claim = owned("claim", "apps/v1", "StatefulSet", "db");
     store.put("persistentvolumeclaims/shop/data-db-other-0", object("other", json!({}))).await;
     store.put(CLAIM, claim.clone()).await;
     let to = store.put(DATABASE, database()).await;
@@ -121,6 +121,8 @@ async fn claim_returns_before_its_stateful_set_and_never_has_a_missing_owner() {
     let first =
         Source::Store(&store.call).get(&key(CLAIM), Revision(before + 1)).await.unwrap().unwrap();
     assert_eq!(Object::decode(&first.value.bytes).unwrap().json(), &object("claim", json!({})));
+    claim["metadata"]["ownerReferences"][0]["uid"] =
+        store.get(DATABASE).await["metadata"]["uid"].take();
     assert_eq!(store.get(CLAIM).await, claim);
 }
 
@@ -147,7 +149,7 @@ async fn workload_gets_what_it_uses_and_other_deleted_parts_are_named() {
     let objects = [
         (WEB, workload("web", "web", pod)),
         ("configmaps/shop/web", object("settings", json!({}))),
-        ("configmaps/shop/unrelated", object("unrelated", json!({}))),
+        ("configmaps/other/unrelated", object("unrelated", json!({}))),
         ("serviceaccounts/shop/web", object("account", json!({}))),
         (SERVICE, object("service", json!({"selector": {"app": "web"}}))),
         ("clusterrolebindings/web", binding),
@@ -208,7 +210,7 @@ async fn restored_pod_is_not_ready_until_a_kubelet_says_so() {
 }
 
 #[tokio::test]
-async fn controller_of_stopping_pods_sees_its_object_deleted_and_created() {
+async fn workload_that_a_terminating_namespace_still_has_is_not_written() {
     let store = Store::new().await;
     let [replicas, pod] = ["replicasets/shop/web", "pods/shop/a"];
     let running = running_pod("pod", "web", json!({"nodeName": "one"}));
@@ -218,14 +220,15 @@ async fn controller_of_stopping_pods_sees_its_object_deleted_and_created() {
     store.put(pod, running).await;
     let to = store.put(replicas, workload("web", "web", json!({}))).await;
     store.put(SHOP, deleting("shop")).await;
-    let before = store.put(pod, stopping.clone()).await;
+    store.put(pod, stopping.clone()).await;
     let plan = store.plan("", to).await.unwrap();
-    assert_eq!(order(&plan), "restore namespace/shop");
+    assert_eq!(order(&plan), "restore namespace/shop | restore replicaset/web");
+    assert!(warns(&plan, "replicaset/web: lost Pods can start late"));
     assert_eq!(plan.workloads[0].to_string(), "replicaset/web");
     store.apply(&plan).await.unwrap();
     let newest = newest_revision(&store.call, KeyRange::single(&key(pod))).await.unwrap();
     let record = Source::Store(&store.call).get(&key(replicas), newest).await.unwrap().unwrap();
-    assert!(record.create_revision.get() > before);
+    assert_eq!(record.mod_revision.get(), to);
     assert_eq!(store.get(replicas).await, workload("web", "web", json!({})));
     assert_eq!(store.get(pod).await, stopping);
 }
@@ -271,10 +274,10 @@ async fn pods_that_would_keep_the_bad_value_are_named() {
         )
         .await;
     for (is_immutable, command) in [
-        (false, "kubectl delete pod -n shop variable"),
+        (false, "kubectl rollout restart -n shop deployment/web"),
         (
             true,
-            "pod/older pod/variable pod/volume && kubectl scale -n shop deployment/web --replicas=1",
+            "pod/older, pod/variable, pod/volume; see docs/how-to/undo-in-kubernetes.md#pods-keep-the-bad-value",
         ),
     ] {
         let mut bad = object("a", json!({"value": "bad"}));
@@ -330,6 +333,7 @@ async fn object_that_a_terminating_namespace_loses_after_the_preview_returns_too
     store.put(SHOP, deleting("shop")).await;
     store.delete(&[WEB, earlier]).await;
     let plan = store.plan("deploy/web", to).await.unwrap();
+    assert!(plan.keys().contains(&key(later)));
     store.delete(&[later, SHOP]).await;
     store.apply(&plan).await.unwrap();
     assert_eq!(store.get(later).await, object("later", json!({})));
@@ -352,17 +356,25 @@ async fn immutable_object_that_was_replaced_counts_as_changed() {
 }
 
 #[tokio::test]
-async fn claims_that_kubernetes_would_delete_are_named_or_left_to_their_pod() {
+async fn owner_of_a_claim_is_deleted_only_if_the_claim_is_selected() {
     let store = Store::new().await;
     let to = store.put(WEB, object("web", json!({}))).await;
     store.put("persistentvolumeclaims/shop/scratch", owned("scratch", "v1", "Pod", "web-1")).await;
     assert_eq!(order(&store.plan("", to).await.unwrap()), "");
     store.put(DATABASE, database()).await;
     store.put(CLAIM, owned("claim", "apps/v1", "StatefulSet", "db")).await;
-    assert!(warns(
-        &store.plan("sts/db", to).await.unwrap(),
-        "data-db-0 in shop: its owner is deleted"
-    ));
+    for objects in ["sts/db", "", "all"] {
+        let plan = store.plan(objects, to).await.unwrap();
+        assert!(
+            plan.changes.is_empty()
+                && warns(&plan, "would then delete persistentvolumeclaim/data-db-0"),
+            "{plan:?}"
+        );
+    }
+    assert!(
+        order(&store.plan("sts,pvc", to).await.unwrap())
+            .starts_with("delete statefulset/db, delete persistentvolumeclaim/data-db-0")
+    );
 }
 
 #[tokio::test]

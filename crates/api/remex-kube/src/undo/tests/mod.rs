@@ -1,6 +1,7 @@
 //! The rules of an undo on a real node. The judges `kubernetes-undo` and `kubelet-undo` test them against Kubernetes.
 
 mod harm;
+mod list;
 mod selection;
 
 use remex_model::{Caller, Get, ReadOptions, Write};
@@ -150,7 +151,7 @@ fn running_pod(uid: &str, app: &str, spec: Value) -> Value {
 fn order(plan: &Plan) -> String {
     let describe = |change: &Change| format!("{} {}", change.action().as_str(), change.id);
     let describe_wave = |wave: &Vec<_>| Vec::from_iter(wave.iter().map(describe)).join(", ");
-    Vec::from_iter(write::order::waves(&plan.changes).iter().map(describe_wave)).join(" | ")
+    Vec::from_iter(plan.waves.iter().map(describe_wave)).join(" | ")
 }
 
 fn warns(plan: &Plan, text: &str) -> bool {
@@ -229,8 +230,9 @@ async fn moment_during_a_deletion_stands_for_the_state_before_it() {
     assert_eq!(store.get(SHOP).await, object("shop", json!({})));
     let back = Undo {
         options: Options { keeps_deleting: true, ..Options::default() },
-        ..undo("", before)
+        ..undo("ns,deploy", before)
     };
+
     store.apply(&back.plan(&store.call).await.unwrap()).await.unwrap();
     assert_eq!((store.get(SHOP).await, store.get(WEB).await), (deleting("shop"), Value::Null));
 }
@@ -366,7 +368,7 @@ async fn interrupted_undo_is_completed_by_the_same_or_a_new_request() {
     store.put(WEB, object("web", json!({}))).await;
     assert_eq!(order(&store.plan("deploy", to).await.unwrap()), "restore namespace/shop");
     assert_eq!(store.apply(&plan).await, Ok(deleted));
-    let back = store.plan("", deleted).await.unwrap();
+    let back = store.plan("ns/shop", deleted).await.unwrap();
     assert_eq!(order(&back), "delete namespace/shop, delete deployment/web");
 }
 
@@ -377,7 +379,7 @@ async fn cycle_of_owners_is_restored() {
     let to = store.put("configmaps/shop/b", owned("b", "v1", "ConfigMap", "a")).await;
     store.delete(&["configmaps/shop/a", "configmaps/shop/b"]).await;
     let plan = store.plan("cm/a", to).await.unwrap();
-    assert_eq!(order(&plan), "restore configmap/a, restore configmap/b");
+    assert_eq!(order(&plan), "restore configmap/a | restore configmap/b");
 }
 
 #[tokio::test]

@@ -4,19 +4,23 @@ use super::*;
 
 const RECORD: &str = "secrets/shop/sh.helm.release.v1.web.v1";
 
-fn of_release(uid: &str) -> Value {
+pub(super) fn of_release(uid: &str) -> Value {
     let annotations =
         json!({"meta.helm.sh/release-name": "web", "meta.helm.sh/release-namespace": "shop"});
     with_metadata(object(uid, json!({})), "annotations", annotations)
 }
 
-fn entry(revision: u64) -> Undo {
-    let target = Target::Entry { selector: Selector::default(), revision: Revision(revision) };
+pub(super) fn entry(revision: u64) -> Undo {
+    entry_of(Selector::default(), revision)
+}
+
+pub(super) fn entry_of(selector: Selector, revision: u64) -> Undo {
+    let target = Target::Entry { selector, revision: Revision(revision) };
     Undo { target, if_revision: None, options: Options::default() }
 }
 
 impl Store {
-    async fn order_of(&self, undo: Undo) -> String {
+    pub(super) async fn order_of(&self, undo: Undo) -> String {
         order(&undo.plan(&self.call).await.unwrap())
     }
 }
@@ -62,7 +66,8 @@ async fn namespace_is_not_deleted_while_an_object_stays_in_it() {
     let store = Store::new().await;
     store.put("configmaps/shop/a", object("a", json!({}))).await;
     store.put(WEB, object("web", json!({}))).await;
-    let selector = Selector { except: Some("cm".to_owned()), ..in_shop() };
+    let selector =
+        Selector { kind: Some("ns/shop".to_owned()), except: Some("cm".to_owned()), ..in_shop() };
     assert_eq!(store.order_of(undo_of(selector, 1)).await, "delete deployment/web");
 }
 
@@ -175,7 +180,7 @@ async fn manifests_have_only_what_a_user_writes() {
     store.put("configmaps/shop/newer", object("newer", json!({}))).await;
     let options = Options { is_for_kubectl: true, ..Options::default() };
     let plan = Undo { options, ..undo("", to) }.plan(&store.call).await.unwrap();
-    let manifests = plan.manifests(&store.call, false).await.unwrap();
+    let manifests = plan.manifests(false).await.unwrap();
     let yaml = &manifests.yaml;
     let position = |text| yaml.find(text).unwrap_or_else(|| panic!("{text} in {yaml}"));
     assert!(
@@ -186,8 +191,10 @@ async fn manifests_have_only_what_a_user_writes() {
         manifests.count == 4 && yaml.matches("uid").count() == 1 && !yaml.contains("hidden"),
         "{yaml}"
     );
-    assert!(manifests.warnings.last().unwrap().ends_with("kubectl delete configmap/newer -n shop"));
-    assert!(plan.manifests(&store.call, true).await.unwrap().yaml.contains("password: hidden"));
+    let left_out = Vec::from_iter(manifests.left_out.iter().map(|object| object.id.to_string()));
+    assert_eq!(left_out, ["configmap/newer", "secret/a"]);
+    assert!(!manifests.warnings.concat().contains("kubectl delete"));
+    assert!(plan.manifests(true).await.unwrap().yaml.contains("password: hidden"));
 }
 
 #[tokio::test]
@@ -243,7 +250,10 @@ async fn entry_of_a_namespace_keeps_later_work_and_fills_one_that_was_created_ag
     store.delete(&[SHOP]).await;
     let created = store.put(SHOP, object("shop", json!({}))).await;
     store.put(WEB, object("web", json!({}))).await;
-    assert_eq!(entry(created).plan(&store.call).await.unwrap_err().code, ErrorCode::Conflict);
+    assert_eq!(store.order_of(entry(created)).await, "");
+    let named =
+        entry_of(Selector { kind: Some("ns/shop".to_owned()), ..Selector::default() }, created);
+    assert_eq!(named.plan(&store.call).await.unwrap_err().code, ErrorCode::Conflict);
     let requested = store.put(SHOP, deleting("shop")).await;
     store.delete(&[WEB, SHOP]).await;
     store.put(SHOP, object("again", json!({}))).await;

@@ -1,18 +1,11 @@
-//! [`Writer`]: applies a plan while the controllers keep working.
+//! [`Writer`]: writes the rows of a plan in its order, while the controllers keep working. It never writes another object.
 //!
-//! Before each write, the writer reads the object again, and `progress` decides whether the change is still needed and still
-//! safe. `order` sorts the changes, `value` has the bytes, and `store` writes them. If the undo has canceled the deletion
-//! of a namespace, `latecomers` and `wake` repair what this deletion has done meanwhile.
-//!
-//! A change is *open* if it must still be written. A *wave* is a group of changes after which the writer pauses for the controllers.
-//! A *container* is a namespace or a CustomResourceDefinition, and a *derived* object is made from its owner by a controller.
+//! Before each write, the writer reads the object again, and `progress` decides whether the change is still *open*: needed and
+//! safe. `value` has the bytes, and `store` writes them.
 
-mod latecomers;
-pub(super) mod order;
 mod progress;
 mod store;
 mod value;
-mod wake;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,17 +14,19 @@ use std::time::{Duration, Instant};
 use remex_model::{Error, ErrorCode, Revision, Value};
 use remex_ops::{Call, compute};
 
-pub(super) use self::order::collector_delay;
 use self::progress::Progress;
+pub(super) use self::store::can_keep_journal;
 use self::store::{Replacement, Store};
 pub(super) use self::value::as_update_of;
-use super::facts::automatic::Settings;
 use super::facts::{Role, Version};
 use super::read::Reader;
-use super::warnings::{COLLECTOR_DELAY_MAX, Warning, Warnings};
-use super::{Change, LeftOut, Plan, addresses, refuse_conflicts};
+use super::warnings::{Warning, Warnings};
+use super::{Change, LeftOut, Obstacle, Plan, addresses, refuse_conflicts};
 use crate::ObjectId;
 
+/// The time in which the controllers see a wave of writes. It grows with the time that the writes have taken.
+const PAUSE: Duration = Duration::from_secs(2);
+const PAUSE_MAX: Duration = Duration::from_secs(20);
 /// A write is tried this often while controllers write the status of its object.
 const ATTEMPTS_MAX: u32 = 16;
 /// The default grace period of a Pod is 30 seconds.
@@ -48,19 +43,13 @@ pub struct Writer<'a> {
     skipped: BTreeMap<ObjectId, String>,
 }
 
-/// What the writer does with a change, after it has seen the newest version of the object.
-enum Step {
-    Nothing,
-    Write(Box<Change>),
-    /// With the reason.
-    Skip(String),
-}
-
 /// The result of a [`Writer`].
 #[derive(Debug)]
 pub struct Written {
     /// A revision that has all writes.
     pub revision: Revision,
+    /// The row of the log whose undo reverses the writes. `None` if no journal could be kept.
+    pub entry: Option<Revision>,
     /// The objects of the plan that were not written after all.
     pub left_out: Vec<LeftOut>,
     /// The objects of `left_out` with their reasons, as sentences for the user.
@@ -68,13 +57,12 @@ pub struct Written {
 }
 
 impl<'a> Writer<'a> {
-    /// Waits for the garbage collector if necessary, and checks all changes against the newest state.
+    /// Checks all changes against the newest state.
     ///
     /// # Errors
     /// [`ErrorCode::RevisionMismatch`] if an object has changed, and [`ErrorCode::Conflict`] if an address has been taken.
     pub async fn prepare(call: &Call, plan: &'a Plan) -> Result<Self, Error> {
-        tokio::time::sleep(plan.collector_delay.min(COLLECTOR_DELAY_MAX)).await;
-        let store = Store::open(call, &plan.selection.registry, plan.revision).await?;
+        let store = Store::open(call, plan).await?;
         let mut writer = Self { plan, store, before: plan.revision, skipped: BTreeMap::new() };
         let open = writer.find_open(&plan.changes).await?;
         // If some changes are not open, an earlier attempt may have written them, so `before` stays the revision of the plan.
@@ -84,7 +72,7 @@ impl<'a> Writer<'a> {
         Ok(writer)
     }
 
-    /// Returns a revision before the first write. An undo to it takes the changes back.
+    /// Returns a revision before the first write.
     pub fn before(&self) -> Revision {
         self.before
     }
@@ -94,23 +82,26 @@ impl<'a> Writer<'a> {
     /// # Errors
     /// See [`Writer::prepare`] and [`Call::write`]. The effect is unknown if some objects were written.
     pub async fn write(mut self) -> Result<Written, Error> {
-        if let Err(error) = Box::pin(self.write_all()).await {
-            return Err(self.describe_interruption(error));
-        }
+        let written = Box::pin(self.write_all()).await;
+        let entry = written.map_err(|error| self.describe_interruption(error))?;
         let mut warnings = Warnings::default();
         let mut left_out = Vec::new();
         for change in &self.plan.changes {
-            // Such an object is as good as restored: its controller, or the API server, has been faster than the undo.
-            let is_replaceable = change.version().is_derived()
-                || matches!(change.role(), Role::IpAddress | Role::Endpoints);
             if let Some(reason) = self.skipped.remove(&change.id)
-                && !is_replaceable
+                && !change.is_replaceable
+// The final comparison shows whether its replacement lacks a setting.
+&& !change.version().is_automatic
             {
                 warnings.add(Warning::LeftOut(reason.clone()), &change.id);
-                left_out.push(LeftOut { id: change.id.clone(), reason, is_conflict: false });
+                left_out.push(LeftOut::new(&change.id, reason, Obstacle::Harm));
             }
         }
-        Ok(Written { revision: self.store.revision, left_out, warnings: warnings.describe() })
+        Ok(Written {
+            revision: self.store.revision,
+            entry,
+            left_out,
+            warnings: warnings.describe(),
+        })
     }
 
     /// If some objects are already written, adds to an error how far the undo has come and how to complete it.
@@ -126,52 +117,30 @@ impl<'a> Writer<'a> {
         Error { detail, ..error }.effect_unknown().hint(hint)
     }
 
-    async fn write_all(&mut self) -> Result<(), Error> {
+    /// Returns [`Written::entry`].
+    async fn write_all(&mut self) -> Result<Option<Revision>, Error> {
         let plan = self.plan;
-        let mut changes = plan.changes.clone();
-        self.write_waves(&changes).await?;
-
-        let is_revived =
-            |change: &&Change| change.role().is_container() && change.cancels_deletion();
-        for container in plan.changes.iter().filter(is_revived) {
-            // Until the API server has seen the container, it refuses new objects in it.
-            tokio::time::sleep(order::PAUSE).await;
-            let latecomers = Box::pin(latecomers::find(&self.store.call, plan, container)).await?;
-            self.write_waves(&latecomers).await?;
-            changes.extend(latecomers);
-            if container.role() == Role::Namespace {
-                wake::wake(&mut self.store, &plan.selection.registry, &container.id.name).await?;
-            }
-        }
-        self.write_stopping_pods(&changes).await?;
-
-        // These claims and Secrets were written before their owners, whose controllers would otherwise have created empty claims
-        // and new passwords. So they still lack their `ownerReferences`.
-        changes.retain(Change::precedes_owners);
-        // The garbage collector must have seen the owners before it sees a reference to them.
-        if !changes.is_empty() {
-            tokio::time::sleep(order::PAUSE).await;
-        }
-        for change in &changes {
-            self.give_back_owners(change).await?;
-        }
-        // The mark is the additional key by which `remex kube log` recognizes the writes of an undo.
-        self.store.remove_mark().await
-    }
-
-    /// Writes all changes except those of stopping Pods.
-    async fn write_waves(&mut self, changes: &[Change]) -> Result<(), Error> {
-        let changes = Vec::from_iter(changes.iter().filter(|change| !change.is_stopping).cloned());
         let mut pause = Duration::ZERO;
-        for wave in compute(move || order::waves(&changes)).await? {
+        for wave in &plan.waves {
             tokio::time::sleep(pause).await;
             let start = Instant::now();
-            for change in &wave {
+            for change in wave.iter().filter(|change| !change.is_stopping) {
                 self.write_one(change).await?;
             }
-            pause = order::pause(&wave, start.elapsed());
+            pause = PAUSE_MAX.min(PAUSE + start.elapsed());
         }
-        Ok(())
+        self.write_stopping_pods(&plan.changes).await?;
+
+        let without_owners =
+            Vec::from_iter(plan.changes.iter().filter(|change| change.precedes_owners()));
+        // The garbage collector looks an owner up when it sees a reference to it, so the API server must serve it by then.
+        if !without_owners.is_empty() {
+            tokio::time::sleep(PAUSE).await;
+        }
+        for change in without_owners {
+            self.give_back_owners(change).await?;
+        }
+        self.store.close_journal().await
     }
 
     /// Writes a change if it is still open, and retries if its object changes between the read and the write.
@@ -202,7 +171,8 @@ impl<'a> Writer<'a> {
         }
         let key = change.key.clone();
         let current = change.current.clone();
-        let new = compute(move || value::of_change(&change)).await?;
+        let now_ms = self.store.call.service().log_time().to_stored_ms();
+        let new = compute(move || value::of_change(&change, now_ms)).await??;
         let mut replacements =
             vec![Replacement { key, old: current.as_ref().map(|version| &version.record), new }];
         for (key, record, value) in &bitmaps {
@@ -237,7 +207,7 @@ impl<'a> Writer<'a> {
         }
         // A kubelet forgets a removed Pod in its next cleanup. Until then, it would treat the same UID as finished.
         if !gone.is_empty() {
-            tokio::time::sleep(2 * order::PAUSE).await;
+            tokio::time::sleep(2 * PAUSE).await;
         }
         for change in gone {
             self.write_one(change).await?;
@@ -283,26 +253,22 @@ impl<'a> Writer<'a> {
         let mut first_outdated = None;
         for change in changes {
             let current = read_again(&reader, change).await?;
-            let step = match Progress::of(change, current.as_deref()) {
-                Progress::Done => Step::Nothing,
-                Progress::Open => match find_obstacle(change, &self.skipped) {
-                    Some(reason) => Step::Skip(reason),
-                    None => Step::Write(Box::new(Change { current, ..change.clone() })),
-                },
-                Progress::Superseded => carry_over(change, current).await?,
+            let obstacle = match Progress::of(change, current.as_deref()) {
+                Progress::Done => continue,
+                Progress::Open => find_obstacle(change, &self.skipped),
+                Progress::Superseded => Some("a controller has created a replacement".to_owned()),
                 Progress::Outdated if skips_conflicts => {
-                    Step::Skip("it has changed since the preview".to_owned())
+                    Some("it has changed since the preview".to_owned())
                 }
                 Progress::Outdated => {
                     // A taken address is the better explanation, so the search goes on.
                     first_outdated.get_or_insert(&change.id);
-                    Step::Nothing
+                    continue;
                 }
             };
-            match step {
-                Step::Nothing => {}
-                Step::Write(change) => open.push(*change),
-                Step::Skip(reason) => drop(self.skipped.insert(change.id.clone(), reason)),
+            match obstacle {
+                Some(reason) => drop(self.skipped.insert(change.id.clone(), reason)),
+                None => open.push(Change { current, ..change.clone() }),
             }
         }
         let conflicts = addresses::conflicts(&mut reader, &open).await?;
@@ -345,27 +311,6 @@ fn find_obstacle(change: &Change, skipped: &BTreeMap<ObjectId, String>) -> Optio
     let mut claims = change.uses.iter().filter(|id| Role::of(&id.resource) == Role::Claim);
     let claim = claims.find(|id| skipped.contains_key(id))?;
     Some(format!("{claim} does not come back"))
-}
-
-/// Handles an object that a controller has replaced since the plan. If Kubernetes creates it automatically, the replacement
-/// gets the settings of the user.
-async fn carry_over(change: &Change, newest: Option<Arc<Version>>) -> Result<Step, Error> {
-    let automatic = newest.filter(|version| version.is_automatic);
-    let (Some(newest), Some(earlier)) = (automatic, change.earlier.clone()) else {
-        return Ok(Step::Skip("a controller has created a replacement".to_owned()));
-    };
-    let replacement = Arc::clone(&newest);
-    let settings = compute(move || Settings::carry_over(&replacement, &earlier)).await?;
-    if !settings.lost.is_empty() {
-        return Ok(Step::Skip(format!(
-            "Kubernetes has created it again, without the earlier {}",
-            settings.lost.join(", ")
-        )));
-    }
-    let Some(completed) = settings.completed else { return Ok(Step::Nothing) };
-    let completion =
-        Change { current: Some(newest), earlier: Some(Arc::new(completed)), ..change.clone() };
-    Ok(Step::Write(Box::new(completion)))
 }
 
 fn outdated(id: &ObjectId) -> Error {

@@ -32,8 +32,19 @@ impl Progress {
                 Action::Change => Self::Outdated,
             };
         };
-        if !newest.is_same_object(version) {
+        // Another undo can have restored the object with another UID than the dependents in this list name.
+        let has_other_uid =
+            newest.uid.is_some() && version.uid.is_some() && newest.uid != version.uid;
+        if has_other_uid || !newest.is_same_object(version) {
             return if newest.replaces(version) { Self::Superseded } else { Self::Outdated };
+        }
+        if newest.is_deleting && change.requests_deletion() {
+            return Self::Done;
+        }
+        let has_wanted_owners =
+            newest.owners.iter().map(|it| &it.uid).eq(version.owners.iter().map(|it| &it.uid));
+        if change.is_doomed && !newest.is_deleting && has_wanted_owners {
+            return Self::Done;
         }
         // The content does not include the status, which controllers write all the time.
         if change.current.as_ref().is_some_and(|shown| shown.has_content_of(newest)) {

@@ -3,18 +3,19 @@
 //! A client of Kubernetes resumes its watch after the last resource version that it has seen. If objects shared a revision, a
 //! controller could miss some of them permanently.
 //!
-//! Each write also puts the *mark*, a key by which `remex kube log` recognizes the writes of an undo.
+//! Each write also puts the *mark*, whose history is the [`Journal`] of the undo.
 
 use remex_model::auth::Verb;
 use remex_model::{
-    Command, Condition, Consistency, Error, Key, KeyRange, Outcome, Predicate, Record, Revision,
-    Value, Write,
+    Command, Condition, Consistency, Error, ErrorCode, Key, KeyRange, Outcome, Predicate, Record,
+    Revision, Value, Write,
 };
 use remex_ops::Call;
 
 use crate::Registry;
-use crate::undo::newest_revision;
-use crate::undo::read::{Reader, Source};
+use crate::journal::{Journal, Mark, UndoId};
+use crate::undo::read::{Reader, Source, unless};
+use crate::undo::{Plan, newest_revision};
 
 /// The largest command has a condition and a write for a Service and for the three bitmaps of used node ports and cluster IPs,
 /// and the write of the mark.
@@ -24,8 +25,8 @@ const COMMAND_ITEMS_MAX: usize = 9;
 pub(super) struct Store<'a> {
     pub(super) call: Call,
     registry: &'a Registry,
-    /// See [`Registry::undo_mark`]. `None` if the caller or the limits do not allow this additional write.
-    mark: Option<Key>,
+    /// `None` if no journal can be kept.
+    undo: Option<UndoId>,
     /// The newest revision that was read or written.
     pub(super) revision: Revision,
     /// The number of writes so far.
@@ -41,20 +42,31 @@ pub(super) struct Replacement<'a> {
     pub(super) new: Option<Value>,
 }
 
+/// Returns whether the permissions of the caller and the limits allow the additional write of the mark.
+pub(in crate::undo) async fn can_keep_journal(
+    call: &Call,
+    registry: &Registry,
+) -> Result<bool, Error> {
+    let mark = KeyRange::single(&registry.undo_mark());
+    for verb in [Verb::Read, Verb::Write] {
+        let permitted = unless(
+            ErrorCode::Denied,
+            call.permitted(verb, mark.clone(), Consistency::Stale).await,
+        )?;
+        if permitted.unwrap_or_default().is_empty() {
+            return Ok(false);
+        }
+    }
+    Ok(call.service().limits().batch_writes_max >= COMMAND_ITEMS_MAX)
+}
+
 impl<'a> Store<'a> {
-    /// Starts at `revision`, and decides whether the writes include the mark.
-    pub(super) async fn open(
-        call: &Call,
-        registry: &'a Registry,
-        revision: Revision,
-    ) -> Result<Self, Error> {
+    pub(super) async fn open(call: &Call, plan: &'a Plan) -> Result<Self, Error> {
         let call = call.clone().with_follow_up(true);
-        let writable = call.permitted(Verb::Write, registry.range(), Consistency::Stale).await?;
-        let mark = registry.undo_mark();
-        let is_permitted = writable.iter().any(|range| range.contains(mark.as_bytes()));
-        let fits = call.service().limits().batch_writes_max >= COMMAND_ITEMS_MAX;
-        let mark = (is_permitted && fits).then_some(mark);
-        Ok(Self { call, registry, mark, revision, writes: 0 })
+        let registry = &plan.selection.registry;
+        let undo = UndoId { planned: plan.revision.get(), digest: plan.digest() };
+        let undo = can_keep_journal(&call, registry).await?.then_some(undo);
+        Ok(Self { call, registry, undo, revision: plan.revision, writes: 0 })
     }
 
     /// Returns a reader that has all acknowledged writes. `key` is any key that the caller may read.
@@ -68,12 +80,17 @@ impl<'a> Store<'a> {
         Reader::new(Source::Store(&self.call), self.registry, self.revision)
     }
 
-    /// Replaces keys in one revision. Returns false if one of them has changed since it was read.
+    /// Replaces keys in one revision, of which the first is the object. Returns false if one of them has changed since it was read.
     pub(super) async fn replace(
         &mut self,
         replacements: Vec<Replacement<'_>>,
     ) -> Result<bool, Error> {
         let mut command = Command::default();
+        if let (Some(undo), Some(object)) = (self.undo, replacements.first()) {
+            let mark = Mark { undo, key: object.key.as_text().unwrap_or_default().to_owned() };
+            let value = Value::json(serde_json::json!(mark).to_string());
+            command.writes.push(Write::Put { key: self.registry.undo_mark(), value, lease: 0 });
+        }
         for Replacement { key, old, new } in replacements {
             let test = old.map_or(Predicate::Absent, |old| Predicate::Revision(old.mod_revision));
             command.conditions.push(Condition { key: key.clone(), test });
@@ -82,9 +99,6 @@ impl<'a> Store<'a> {
                 Some(value) => Write::Put { key, value, lease: 0 },
                 None => Write::Delete { key },
             });
-        }
-        if let Some(key) = self.mark.clone() {
-            command.writes.push(Write::Put { key, value: Value::json("{}"), lease: 0 });
         }
         match self.call.write(command).await? {
             Outcome::Written(written) => {
@@ -97,10 +111,12 @@ impl<'a> Store<'a> {
         }
     }
 
-    /// Deletes the mark. The log needs only its history.
-    pub(super) async fn remove_mark(&mut self) -> Result<(), Error> {
-        let Some(key) = self.mark.take() else { return Ok(()) };
+    /// Deletes the mark, and returns the first revision of the undo, which an interrupted attempt may have written.
+    pub(super) async fn close_journal(&mut self) -> Result<Option<Revision>, Error> {
+        let Some(undo) = self.undo else { return Ok(None) };
+        let key = self.registry.undo_mark();
         self.call.write_all(vec![Write::Delete { key }]).await?;
-        Ok(())
+        let journal = Journal::read(&self.call, self.registry, undo, self.revision).await?;
+        Ok(journal.writes.first().map(|write| write.revision))
     }
 }

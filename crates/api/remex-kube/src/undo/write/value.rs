@@ -1,17 +1,20 @@
 //! The bytes that an undo writes for an object.
 
-use remex_model::Value;
+use remex_model::{Error, Value};
 
-use crate::object::Draft;
+use crate::object::{Draft, Tree};
 use crate::undo::Change;
-use crate::undo::facts::Version;
+use crate::undo::facts::{OWNERS, Role, Version};
 
-const OWNERS: &[&str] = &["metadata", "ownerReferences"];
+const FINALIZERS: &[&str] = &["metadata", "finalizers"];
 
 /// Returns the value that a change puts, or `None` if it deletes the key.
-pub(super) fn of_change(change: &Change) -> Option<Value> {
+pub(super) fn of_change(change: &Change, now_ms: u64) -> Result<Option<Value>, Error> {
+    if change.requests_deletion() {
+        return as_deleting(change.version(), now_ms).map(Some);
+    }
     // `earlier` is the version that the object gets back.
-    let earlier = change.earlier.as_ref()?;
+    let Some(earlier) = &change.earlier else { return Ok(None) };
     let mut value = earlier.record.value.clone();
     if let Some(current) = &change.current
         && let Some(updated) = as_update_of(current, earlier)
@@ -25,7 +28,34 @@ pub(super) fn of_change(change: &Change) -> Option<Value> {
     {
         value.bytes = bytes.into();
     }
-    Some(value)
+    Ok(Some(value))
+}
+
+/// Returns an object as the API server stores it after a request to delete it. Its controllers then clean up, and remove it.
+fn as_deleting(current: &Version, now_ms: u64) -> Result<Value, Error> {
+    let mut draft = current.edit()?;
+    let json = current.json();
+    let mut grace_seconds = 0;
+    match current.role() {
+        Role::Pod if current.binding.is_some() && current.outcome.is_none() => {
+            grace_seconds = json["spec"]["terminationGracePeriodSeconds"].as_u64().unwrap_or(30);
+        }
+        Role::Namespace => draft.set_text(&["status", "phase"], "Terminating"),
+        Role::Definition => {
+            let mut finalizers = draft.items(FINALIZERS);
+            finalizers.push(draft.text("customresourcecleanup.apiextensions.k8s.io"));
+            draft.set(FINALIZERS, Some(Tree::List(finalizers)));
+        }
+        _ => {}
+    }
+    let end_seconds = grace_seconds.saturating_add(now_ms / 1000);
+    draft.set_time(&["metadata", "deletionTimestamp"], end_seconds.cast_signed());
+    draft.set_number(&["metadata", "deletionGracePeriodSeconds"], grace_seconds);
+    // Many operators ignore an update that keeps the generation.
+    if let Some(generation) = json["metadata"]["generation"].as_u64() {
+        draft.set_number(&["metadata", "generation"], generation.saturating_add(1));
+    }
+    Ok(Value { bytes: draft.to_bytes().into(), ..current.record.value.clone() })
 }
 
 /// Returns `earlier` as the API server would store it in an update of `later`: with the status of `later`, and with the next

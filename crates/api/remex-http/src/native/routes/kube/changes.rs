@@ -121,7 +121,7 @@ impl<'a> From<&'a ObjectChange> for ChangeBody<'a> {
             key: KeyBody(key),
             id: id.into(),
             object: id.to_string(),
-            change: verb,
+            change: verb.as_str(),
             diff: difference.into(),
         }
     }

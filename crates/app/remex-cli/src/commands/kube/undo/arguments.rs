@@ -13,7 +13,6 @@ use remex_kube::{Registry, Resource, Selector};
 use remex_model::units;
 use serde_json::{Value, json};
 
-use super::report::Reversal;
 use crate::commands::cluster::backup::opened::{OpenedBackup, unreadable};
 use crate::commands::cluster::backup::report::spinner;
 use crate::commands::kube::scope::{Content, Scope};
@@ -25,16 +24,16 @@ use crate::terminal::shell;
 #[derive(Debug, Args)]
 #[command(after_help = "\
 With a REVISION from `remex kube log`, it takes back this change and its consequences, and keeps
-later changes. With --to, it restores deleted and changed objects, and deletes newer ones. It adds
-what they need, and leaves out what the API server could not read. Without -n or -A, it selects in
-the namespace default.
+later changes. Kinds, names, -n, -l and --release restrict that. With --to, it restores deleted and
+changed objects, and deletes newer ones; without -n or -A, it then selects in the namespace default.
+It deletes a claim, a volume, a namespace or a CRD only if you name it or its kind.
 
-The command shows the objects, asks for confirmation, writes only these objects, and then watches
-the workloads. Without a terminal, --yes is required. Admission and RBAC are bypassed.
+The command shows a list, asks for confirmation, writes only these objects, watches the workloads,
+and reads the objects again. Without a terminal, --yes is required. Admission and RBAC are bypassed.
 
-Exit code 3 if there is no such object or the history does not go back so far, 4 if a name or an
-address has been taken, an object has changed or the named object is left out, 7 if the undo was
-interrupted, 8 if a workload is not ready in time, 9 if not confirmed.
+Exit code 3 if there is no such object or the history does not go back so far, 4 if the undo is
+refused or all objects are left out, 7 if it was interrupted, 8 if an object is left out or not in
+place at the end, or if a workload is not ready, 9 if not confirmed.
 Output formats: value (default), json (the object of the API).
 
 Examples:
@@ -78,7 +77,7 @@ pub(in crate::commands::kube) struct Undo {
     /// With --manifests, print Secrets even on a terminal
     #[arg(long, requires = "manifests")]
     pub(super) show_secrets: bool,
-    /// How long to watch the workloads afterward; 0 does not watch [default: 90s, if the cluster has Nodes]
+    /// How long to wait for the workloads afterward; 0 checks the objects at once [default: 90s, if the cluster has Nodes]
     #[arg(long, value_name = "TIME", value_parser = units::duration)]
     pub(super) wait: Option<Duration>,
     /// Only show the objects
@@ -104,9 +103,9 @@ impl Arguments {
             objects.kind.is_some() || objects.labels.is_some() || objects.release.is_some();
         let has_moment = options.to.is_some() || options.from_backup.is_some();
         if let Some(entry) = entry {
-            if selects_objects || has_moment {
+            if has_moment || words.iter().any(|word| word.parse::<u64>().is_ok()) {
                 return Err(Failure::usage(format!(
-                    "revision {entry} already determines the objects and the moment"
+                    "revision {entry} already determines the moment"
                 ))
                 .hint("name only one revision, or select objects and add --to"));
             }
@@ -199,7 +198,9 @@ impl Arguments {
             Some(_) => {
                 "take back the later change first, or select the object and add --to; remex kube log lists the changes"
             }
-            None => "delete the newer object with kubectl, and repeat the undo",
+            None => {
+                "the newer object stays; see docs/how-to/undo-in-kubernetes.md#a-name-or-an-address-is-taken"
+            }
         }
     }
 
@@ -221,27 +222,10 @@ impl Arguments {
         command.finish()
     }
 
-    /// Returns the arguments that take the undo back.
-    ///
-    /// For an entry, the user has selected no objects, so the selection comes from `reversal`, which the node has sent.
-    pub(super) fn reverse(&self, reversal: &Reversal) -> String {
-        let mut command = match self.entry {
-            None => self.select_again(),
-            Some(_) => {
-                let object = reversal
-                    .kind
-                    .iter()
-                    .zip(&reversal.name)
-                    .map(|(kind, name)| format!("{kind}/{name}"));
-                let mut command = CommandLine { words: object.collect() };
-                command.option("--release", reversal.release.as_deref());
-                command.option("-n", reversal.namespace.as_deref());
-                command.option("--etcd-prefix", self.objects.etcd_prefix.as_deref());
-                command
-            }
-        };
-        command.switch("--keep-deleting", reversal.keep_deleting);
-        command.option("--to", Some(&reversal.to.to_string()));
+    /// Returns the arguments that take back the undo with this row in the log.
+    pub(super) fn reverse(&self, entry: u64) -> String {
+        let mut command = CommandLine { words: vec![entry.to_string()] };
+        command.option("--etcd-prefix", self.objects.etcd_prefix.as_deref());
         command.finish()
     }
 

@@ -1,7 +1,7 @@
 //! `remex kube undo`: gives objects their earlier state, or takes back one *entry*, which is a revision in `remex kube log`.
 //!
 //! The node does the work. The command asks it for a preview, shows that, sends the same request again to write exactly these
-//! objects, and then watches the workloads.
+//! objects, watches the workloads, and sends the request a last time to compare the objects with the store.
 
 mod arguments;
 mod report;
@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use remex_client::{Call, Error, Outcome, Response};
 use serde_json::Value;
+use tokio::time::Instant;
 
 use self::arguments::Arguments;
 pub(super) use self::arguments::Undo;
@@ -25,6 +26,13 @@ use crate::terminal::output::{self, Format, counted};
 /// Time limits without `--timeout`. The node pauses between its writes, so that the controllers can follow.
 const PREVIEW_TIMEOUT: Duration = Duration::from_secs(120);
 const WRITE_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// The garbage collector and GitOps tools get this time to work against the undo, even if no workload needs it.
+const REACTION_TIME: Duration = Duration::from_secs(5);
+/// `--wait` raises that time up to this limit. A script that allows ten minutes for its Pods should not always need them.
+const REACTION_TIME_MAX: Duration = Duration::from_secs(20);
+/// Without `--wait`, a deletion gets this time for its finalizers. The default grace period of a Pod is 30 seconds.
+const DELETION_TIME: Duration = Duration::from_secs(45);
 
 impl Undo {
     pub(super) async fn run(self, globals: &Globals) -> Result<(), Failure> {
@@ -51,29 +59,35 @@ impl Run<'_> {
         // A file or `kubectl` needs the real values, but a screen can have other readers.
         self.body["show_secrets"] =
             (self.arguments.options.show_secrets || !output::is_terminal()).into();
-        let sent =
-            self.send(Call::kube_manifests, "comparing the objects", PREVIEW_TIMEOUT).await?;
-        let response = sent.map_err(|error| self.explain_refusal(error))?;
+        let response = self.preview(Call::kube_manifests).await?;
         let manifests: Manifests = response.json()?;
         report::warn(&manifests.warnings);
         if self.is_json {
-            return output::document(&response.body);
-        }
-        if manifests.count == 0 {
+            output::document(&response.body)?;
+        } else if manifests.count == 0 {
             self.globals.note(&format!("nothing to apply for revision {}", manifests.to));
+        } else {
+            output::write(manifests.yaml.as_bytes())?;
         }
-        output::write(manifests.yaml.as_bytes())
+        if manifests.complete == Some(false) {
+            return Err(Failure::new(
+                Exit::CheckFailed,
+                "the manifests do not undo all objects; the warnings name the others",
+            )
+            .hint("leave these objects out with --except, or undo without --manifests"));
+        }
+        Ok(())
     }
 
     async fn undo(mut self) -> Result<(), Failure> {
-        let response = self.preview().await?;
+        let response = self.preview(Call::kube_undo).await?;
         let preview: Undone = response.json()?;
         let is_dry_run = self.arguments.options.dry_run;
         // With JSON, the list is only for the person who must answer the question.
         let will_ask = preview.count > 0 && !is_dry_run && !self.globals.yes;
         if !self.is_json || will_ask {
             let namespace = self.arguments.objects.namespace.as_deref();
-            preview.show_objects(namespace, is_dry_run, self.is_json, self.globals)?;
+            preview.show_objects(namespace, self.is_json, self.globals)?;
         }
         report::warn(&preview.warnings);
         let state = self.arguments.describe_state(preview.to);
@@ -88,6 +102,10 @@ impl Run<'_> {
         if is_dry_run {
             return self.report(&response, &format!("would return {what}"));
         }
+        if preview.digest.is_none() {
+            return Err(Failure::new(Exit::Protected, "this node runs a release before 0.6, whose undo can write objects that are not in its list")
+                .hint("upgrade the node, or let kubectl write with --manifests"));
+        }
         if will_ask {
             output::require_terminal(&format!("return {what}"), "undo the changes")?;
             output::confirm(&format!("Return {what}? [y/N] "), &["y", "yes"], "nothing was undone")
@@ -98,24 +116,24 @@ impl Run<'_> {
     }
 
     /// If objects are in the way and the user will be asked anyway, the preview goes on without them. The question says so.
-    async fn preview(&mut self) -> Result<Response, Failure> {
+    async fn preview(&mut self, call: fn(&Value) -> Call) -> Result<Response, Failure> {
         let step = "comparing the objects";
-        let refusal = match self.send(Call::kube_undo, step, PREVIEW_TIMEOUT).await? {
+        let refusal = match self.send(call, step, PREVIEW_TIMEOUT).await? {
             Ok(response) => return Ok(response),
             Err(error) if is_conflict(&error) => error,
             Err(error) => return Err(error.into()),
         };
         self.body["skip_conflicts"] = true.into();
-        // An older node refuses this field. The refusal of the undo is the message that matters then.
-        let others = self.send(Call::kube_undo, step, PREVIEW_TIMEOUT).await?.ok();
-        let has_others =
-            |response: &Response| response.json::<Undone>().is_ok_and(|others| others.count > 0);
-        let Some(others) = others.filter(has_others) else {
+        let Ok(others) = self.send(call, step, PREVIEW_TIMEOUT).await? else {
+            // The node refuses the undo as a whole, and its hint has the remedy.
+            return Err(Failure { exit: Exit::ConditionFailed, ..Failure::from(refusal) });
+        };
+        if others.json::<Value>()?["count"] == 0 {
             let failure = Failure { exit: Exit::ConditionFailed, ..Failure::from(refusal) };
             return Err(failure.hint(self.arguments.advice_for_conflict()));
-        };
-        let will_ask =
-            io::stdin().is_terminal() && !self.globals.yes && !self.arguments.options.dry_run;
+        }
+        let writes = !self.arguments.options.dry_run && !self.arguments.options.manifests;
+        let will_ask = io::stdin().is_terminal() && !self.globals.yes && writes;
         if will_ask { Ok(others) } else { Err(self.explain_refusal(refusal)) }
     }
 
@@ -126,6 +144,7 @@ impl Run<'_> {
             self.body["to"] = preview.to.into();
         }
         self.body["if_revision"] = preview.revision.into();
+        self.body["if_digest"] = preview.digest.into();
         self.body["dry_run"] = false.into();
         let sent = self.send(Call::kube_undo, &format!("returning {what}"), WRITE_TIMEOUT).await?;
         let skips_conflicts = self.body["skip_conflicts"] == true;
@@ -142,7 +161,7 @@ impl Run<'_> {
         })
     }
 
-    /// Reports a preview without changes. It fails if the user has named an object or an entry, and objects are left out.
+    /// Reports a preview without changes. It fails if objects are left out, unless the user has accepted that.
     fn report_no_change(
         &self,
         response: &Response,
@@ -154,13 +173,11 @@ impl Run<'_> {
         }
         let left_out = counted(preview.left_out.len() as u64, "object");
         self.report(response, &format!("nothing was undone: {left_out} cannot return to {state}"))?;
-        // In a whole namespace, such objects remain after every successful undo. But here they are all that the user has asked for.
-        let names_objects = self.arguments.entry.is_some() || self.arguments.objects.name.is_some();
-        if names_objects { Err(Failure::silent(Exit::ConditionFailed)) } else { Ok(()) }
+        if preview.complete { Ok(()) } else { Err(Failure::silent(Exit::ConditionFailed)) }
     }
 
     async fn report_result(
-        &self,
+        &mut self,
         response: &Response,
         preview: &Undone,
         state: &str,
@@ -179,20 +196,56 @@ impl Run<'_> {
             ))?;
         }
         // This comes before the watch, which the user may end with Ctrl-C.
-        if let Some(reversal) = &done.undo {
-            let command = self.globals.suggest(&self.arguments.reverse(reversal));
+        if let Some(entry) = done.entry {
+            let command = self.globals.suggest(&self.arguments.reverse(entry));
             self.globals.note(&format!("to undo this: {command}"));
         }
-        let watched = watch::watch(&done.workloads, &self.arguments, self.globals).await;
+        let written_at = Instant::now();
+        let mut watched = watch::watch(&done.workloads, &self.arguments, self.globals).await;
+        let last = self.check_again(written_at).await.map_err(|cause| {
+            let message = format!(
+                "the undo is written, but its objects cannot be read again: {}",
+                cause.message
+            );
+            Failure::new(Exit::CheckFailed, message)
+        })?;
+        let last = last.as_ref().unwrap_or(response);
+        let checked: Undone = last.json()?;
+        watched.correct(&checked);
         if self.is_json {
             let mut document: Value = response.json()?;
             document["readiness"] = watched.to_json();
+            document["complete"] = checked.complete.into();
+            document["missing"] = last.json::<Value>()?["missing"].clone();
             output::json(&document)?;
         } else {
             watched.print(self.arguments.objects.namespace.as_deref())?;
         }
-        done.remind_of_open_work();
+        done.remind_of_restarts();
+        checked.require_complete()?;
         watched.conclude(self.globals)
+    }
+
+    /// Compares the list with the store at the end of the wait. With `--wait 0`, the response to the write already has that.
+    async fn check_again(&mut self, written_at: Instant) -> Result<Option<Response>, Failure> {
+        let wait = self.arguments.options.wait;
+        if wait == Some(Duration::ZERO) {
+            return Ok(None);
+        }
+        self.body["check"] = true.into();
+        let step = "checking that the objects stay";
+        let mut due = written_at + wait.unwrap_or(REACTION_TIME).min(REACTION_TIME_MAX);
+        loop {
+            let progress = spinner(step.to_owned(), self.globals);
+            tokio::time::sleep_until(due).await;
+            drop(progress);
+            let response = self.send(Call::kube_undo, step, PREVIEW_TIMEOUT).await??;
+            let is_pending = response.json::<Undone>()?.missing.iter().any(|object| object.pending);
+            if !is_pending || written_at.elapsed() >= wait.unwrap_or(DELETION_TIME) {
+                return Ok(Some(response));
+            }
+            due = Instant::now() + REACTION_TIME;
+        }
     }
 
     /// Prints the response for `--output json`, and otherwise the text.

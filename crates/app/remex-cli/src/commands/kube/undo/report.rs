@@ -5,11 +5,10 @@ use serde::Deserialize;
 
 use crate::options::Globals;
 use crate::terminal::diff::Printer;
-use crate::terminal::exit::Failure;
+use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, counted};
 
-/// The preview names all changed and deleted objects. Except in a dry run, it only counts further restored ones.
-const RESTORED_SHOWN_MAX: usize = 40;
+const SCREEN_LINES: usize = 40;
 
 /// A preview or a result. An older node does not send the lists that have a default.
 ///
@@ -22,19 +21,44 @@ pub(super) struct Undone {
     counts: Vec<Count>,
     objects: Vec<UndoneObject>,
     #[serde(default)]
-    pub(super) left_out: Vec<Named>,
+    pub(super) left_out: Vec<LeftOut>,
+    #[serde(default)]
+    pub(super) missing: Vec<Missing>,
     #[serde(default)]
     pub(super) workloads: Vec<Named>,
     #[serde(default)]
     pods_to_restart: Vec<Named>,
     pub(super) warnings: Vec<String>,
-    pub(super) undo: Option<Reversal>,
+    /// The row of the log that stands for the writes.
+    pub(super) entry: Option<u64>,
+    /// Identifies the list. An older node does not send it.
+    pub(super) digest: Option<u32>,
+    #[serde(default)]
+    pub(super) complete: bool,
+}
+
+#[derive(Clone, Copy, Deserialize, PartialEq, Eq)]
+#[serde(rename_all = "lowercase")]
+enum Action {
+    Change,
+    Delete,
+    Restore,
+}
+
+impl Action {
+    fn as_str(self) -> &'static str {
+        match self {
+            Self::Change => "change",
+            Self::Delete => "delete",
+            Self::Restore => "restore",
+        }
+    }
 }
 
 /// The number of objects with one action and one kind.
 #[derive(Deserialize)]
 struct Count {
-    action: String,
+    action: Action,
     kind: String,
     count: u64,
 }
@@ -48,7 +72,7 @@ pub(super) struct Named {
 
 #[derive(Deserialize)]
 struct UndoneObject {
-    action: String,
+    action: Action,
     #[serde(flatten)]
     name: Named,
     /// Why the undo includes an object that the user has not selected.
@@ -56,16 +80,23 @@ struct UndoneObject {
     diff: Option<ObjectDifference>,
 }
 
-/// The request that takes an undo back. It has the fields that select objects only if that undo was of one entry, which is a
-/// revision in `remex kube log`.
 #[derive(Deserialize)]
-pub(super) struct Reversal {
-    pub(super) to: u64,
-    pub(super) keep_deleting: bool,
-    pub(super) kind: Option<String>,
-    pub(super) name: Option<String>,
-    pub(super) namespace: Option<String>,
-    pub(super) release: Option<String>,
+pub(super) struct LeftOut {
+    #[serde(flatten)]
+    name: Named,
+    #[serde(default)]
+    accepted: bool,
+}
+
+/// An object that is not as the list wants it.
+#[derive(Deserialize)]
+pub(super) struct Missing {
+    #[serde(flatten)]
+    name: Named,
+    reason: String,
+    manager: Option<String>,
+    /// Whether Kubernetes is still carrying out a deletion.
+    pub(super) pending: bool,
 }
 
 #[derive(Deserialize)]
@@ -73,6 +104,7 @@ pub(super) struct Manifests {
     pub(super) to: u64,
     pub(super) count: u64,
     pub(super) yaml: String,
+    pub(super) complete: Option<bool>,
     pub(super) warnings: Vec<String>,
 }
 
@@ -93,7 +125,6 @@ impl Undone {
     pub(super) fn show_objects(
         &self,
         selected_namespace: Option<&str>,
-        shows_all: bool,
         is_json: bool,
         globals: &Globals,
     ) -> Result<(), Failure> {
@@ -105,29 +136,25 @@ impl Undone {
             output::line(&output::on_a_line(text, usize::MAX))
         };
         let mut printer = Printer::new(globals.color);
-        let mut restored = 0;
-        let mut shown = 0;
         for UndoneObject { action, name, reason, diff } in &self.objects {
-            // The restored objects are the last ones in the list.
-            restored += usize::from(action == "restore");
-            if restored > RESTORED_SHOWN_MAX && !shows_all {
-                break;
-            }
-            let mut line = format!("{action:8}{}", name.describe(selected_namespace));
+            let mut line = format!("{:8}{}", action.as_str(), name.describe(selected_namespace));
             line.extend(reason.as_ref().map(|reason| format!(" ({reason})")));
             match diff {
-                Some(diff) if action == "change" && !is_json => {
+                Some(diff) if *action == Action::Change && !is_json => {
                     printer.print_object(&line, diff)?
                 }
                 _ => print(&line)?,
             }
-            shown += 1;
         }
-        if shown < self.count {
-            let remark = if shows_all { "" } else { ", which --dry-run lists" };
-            print(&format!("and {} more{remark}; in total:", self.count - shown))?;
+        let unlisted = self.count.saturating_sub(self.objects.len() as u64);
+        if unlisted > 0 {
+            print(&format!("and {unlisted} more"))?;
+        }
+        // In a long list, the changes and deletions at its top are no longer on the screen.
+        if self.objects.len() > SCREEN_LINES {
+            print("in total:")?;
             for Count { action, kind, count } in &self.counts {
-                print(&format!("  {action:8}{count:6} {kind}"))?;
+                print(&format!("  {:8}{count:6} {kind}", action.as_str()))?;
             }
         }
         Ok(())
@@ -137,17 +164,41 @@ impl Undone {
     pub(super) fn describe_left_out(&self) -> String {
         match self.left_out.as_slice() {
             [] => String::new(),
-            [only] => format!(", without {}", output::on_a_line(&only.object, usize::MAX)),
+            [only] => format!(", without {}", output::on_a_line(&only.name.object, usize::MAX)),
             many => format!(", without the {} that are left out", many.len()),
         }
     }
 
-    /// A Pod with an old value or an empty volume counts as ready, so the end of the output must mention the causes again.
-    pub(super) fn remind_of_open_work(&self) {
-        if !self.left_out.is_empty() {
-            let objects = counted(self.left_out.len() as u64, "object");
-            output::note_line(&format!("warning: the undo has left out {objects}, named above"));
+    pub(super) fn is_missing(&self, name: &Named) -> bool {
+        self.missing.iter().any(|object| object.name == *name)
+    }
+
+    /// Fails unless the list is complete and in place, and names each object that is not.
+    pub(super) fn require_complete(&self) -> Result<(), Failure> {
+        if self.complete {
+            return Ok(());
         }
+        for Missing { name, reason, manager, .. } in &self.missing {
+            let author = manager
+                .as_ref()
+                .map(|manager| format!("; last written by {manager}"))
+                .unwrap_or_default();
+            output::note_line(&format!("not in place: {}: {reason}{author}", name.describe(None)));
+        }
+        let left_out = Vec::from_iter(self.left_out.iter().filter(|object| !object.accepted));
+        for object in &left_out {
+            output::note_line(&format!("left out: {}", object.name.describe(None)));
+        }
+        let objects = counted((self.missing.len() + left_out.len()) as u64, "object");
+        Err(Failure::new(
+            Exit::CheckFailed,
+            format!("the undo is written, but is incomplete because of {objects}"),
+        )
+        .hint("see docs/how-to/undo-in-kubernetes.md#the-undo-is-incomplete"))
+    }
+
+    /// A Pod with an old value counts as ready, so the end of the output must mention it again.
+    pub(super) fn remind_of_restarts(&self) {
         if !self.pods_to_restart.is_empty() {
             let pods = counted(self.pods_to_restart.len() as u64, "Pod");
             output::note_line(&format!(

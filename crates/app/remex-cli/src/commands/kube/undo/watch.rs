@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::arguments::Arguments;
-use super::report::Named;
+use super::report::{Named, Undone};
 use crate::commands::cluster::backup::report::spinner;
 use crate::options::Globals;
 use crate::requester::Requester;
@@ -149,6 +149,16 @@ impl Watched {
             self.states.extend(page.items.into_iter().map(|item| (item.name, item.state)));
         }
         Ok(lacks_nodes)
+    }
+
+    /// A workload that has lost the state of the undo is not ready, even if it now needs no Pod.
+    pub(super) fn correct(&mut self, checked: &Undone) {
+        for (name, state) in &mut self.states {
+            if state.ready && checked.is_missing(name) {
+                state.ready = false;
+                state.detail.push_str("; it is no longer as the undo has written it");
+            }
+        }
     }
 
     pub(super) fn to_json(&self) -> Value {

@@ -53,6 +53,12 @@ async fn respond(shared: &NativeState, call: &Call, request: Request) -> Handler
     // A dry run checks the permissions too, so that it does not promise what the undo cannot do.
     let keys = Vec::from_iter(plan.keys().iter().map(KeyRange::single));
     shared.server.authorize(call, Need::Ranges(Verb::Write, &keys)).await?;
+    if request.is_check {
+        let missing = Box::pin(plan.find_missing(call)).await?;
+        let mut body = UndoBody::preview(&plan, &[]);
+        body.add_missing(&missing);
+        return Ok(json(StatusCode::OK, &body, is_pretty));
+    }
     let differences = plan.differences().await?;
     if request.is_dry_run || plan.changes.is_empty() {
         return Ok(json(StatusCode::OK, &UndoBody::preview(&plan, &differences), is_pretty));
@@ -66,7 +72,9 @@ async fn respond(shared: &NativeState, call: &Call, request: Request) -> Handler
         .await;
     let before = writer.before();
     let written = Box::pin(writer.write()).await?;
+    let missing = Box::pin(plan.find_missing(call)).await.map_err(Error::effect_unknown)?;
     let mut body = UndoBody::preview(&plan, &differences);
+    body.add_missing(&missing);
     body.add_result(&plan, &written, before, matches!(request.undo.target, Target::Entry { .. }));
     Ok(json(StatusCode::OK, &body, is_pretty))
 }
@@ -78,7 +86,7 @@ pub(crate) async fn manifests(Extension(call): Extension<Call>, request: Request
     request.undo.options.is_for_kubectl = true;
     let call = &call.restarted();
     let plan = make_plan(call, &request, Verb::Read).await?;
-    let manifests = Box::pin(plan.manifests(call, request.shows_secrets)).await?;
+    let manifests = Box::pin(plan.manifests(request.shows_secrets)).await?;
     Ok(json(StatusCode::OK, &ManifestsBody::new(&plan, &manifests), is_pretty))
 }
 
@@ -101,6 +109,14 @@ async fn make_plan(call: &Call, request: &UndoRequest, verb: Verb) -> Result<Pla
     let registry = request.undo.target.selector().registry.range();
     call.permitted(verb, registry, Consistency::Linearizable).await?;
     let plan = Box::pin(request.undo.plan(call)).await?;
+    // Nodes can differ in their history and their release, and the history shrinks while the user reads the preview.
+    if request.if_digest.is_some_and(|digest| digest != plan.digest()) {
+        return Err(Error::new(
+            ErrorCode::RevisionMismatch,
+            "the list of objects is no longer that of the preview",
+        )
+        .hint("look at the changes again, and repeat the undo"));
+    }
     let is_of_entry = matches!(request.undo.target, Target::Entry { .. });
     // Labels or a release narrow a kind down to what the user has meant.
     if request.names_namespace && !is_of_entry && !plan.selection.depends_on_content() {

@@ -14,6 +14,8 @@ use crate::native::routes::body;
 use crate::parse::text_body;
 
 const BODY_HINT: &str = r#"the body is {"namespace":"shop","to":"10m","dry_run":true}"#;
+/// Each reference in an object gets a copy of its namespace, so a long key would multiply.
+const OBJECT_KEY_BYTES_MAX: usize = 1024;
 /// Each object of a backup is an item with three fields, and the request has fewer than 32 other fields.
 const JSON_ITEMS_MAX: usize = 4 * Extract::OBJECTS_MAX + 32;
 
@@ -39,13 +41,19 @@ pub(crate) struct UndoRequestBody {
     except: Option<String>,
     etcd_prefix: Option<String>,
     to: Option<MomentField>,
-    /// The revision of an entry of the log. The undo takes back only this change, with its consequences.
+    /// The revision of an entry of the log. The undo takes back only this change, with its consequences. The fields that
+    /// select objects restrict it.
     entry: Option<u64>,
     /// Only return the changes.
     #[serde(default)]
     dry_run: bool,
     /// The `revision` of a dry run. Together with its `to`, the request writes only the changes of that dry run.
     if_revision: Option<u64>,
+    /// The `digest` of that dry run. The request fails unless it has the same list of objects.
+    if_digest: Option<u32>,
+    /// Write nothing, and report in `missing` whether the list of `if_revision` is in place now.
+    #[serde(default)]
+    check: bool,
     /// Restore a `deletionTimestamp`, instead of the state before it.
     #[serde(default)]
     keep_deleting: bool,
@@ -88,6 +96,8 @@ fn decode_base64<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Decoded, 
 pub(super) struct UndoRequest {
     pub(super) undo: Undo,
     pub(super) is_dry_run: bool,
+    pub(super) is_check: bool,
+    pub(super) if_digest: Option<u32>,
     pub(super) shows_secrets: bool,
     /// Whether the namespace is the client's choice, and not the default.
     pub(super) names_namespace: bool,
@@ -98,6 +108,8 @@ impl UndoRequest {
         let body = UndoRequestBody::parse(body)?;
         Ok(Self {
             is_dry_run: body.dry_run,
+            is_check: body.check,
+            if_digest: body.if_digest,
             shows_secrets: body.show_secrets,
             names_namespace: body.namespace.is_some(),
             undo: body.into_undo()?,
@@ -120,6 +132,9 @@ impl UndoRequestBody {
     fn into_undo(self) -> Result<Undo, Error> {
         if self.if_revision == Some(0) {
             return Err(invalid("`if_revision` must be at least 1, which is the first revision"));
+        }
+        if self.check && self.if_revision.is_none() {
+            return Err(invalid("`check` needs the `if_revision` of the undo"));
         }
         let selector = self.selector()?;
         let to = self.to.map(|to| to.into_moment("to")).transpose()?;
@@ -167,14 +182,9 @@ impl UndoRequestBody {
             return Err(invalid("an undo in all namespaces takes neither a name nor a namespace"));
         }
         let selects_objects = kind.is_some() || labels.is_some() || release.is_some();
-        if self.entry.is_some() && (selects_objects || name.is_some()) {
-            return Err(invalid(
-                "`entry` determines the objects, so the request cannot select others",
-            ));
-        }
         // As in kubectl, a forgotten namespace must not mean the whole cluster.
         let mut namespace = namespace.clone();
-        if selects_objects && !self.all_namespaces {
+        if selects_objects && !self.all_namespaces && self.entry.is_none() {
             namespace.get_or_insert_with(|| "default".to_owned());
         }
         Ok(Selector {
@@ -195,6 +205,9 @@ fn into_extract(objects: Vec<BackupObjectBody>) -> Result<Extract, Error> {
     }
     let mut extract = Extract::default();
     for BackupObjectBody { key, base64, create_revision } in objects {
+        if key.len() > OBJECT_KEY_BYTES_MAX {
+            return Err(invalid("a key in `backup` is longer than Kubernetes allows"));
+        }
         let value = base64
             .map_err(|error| invalid(&format!("a value in `backup` is not base64: {error}")))?;
         extract.insert(key.into(), value.into(), Revision(create_revision));

@@ -1,9 +1,8 @@
-//! The order and the timing of the writes. The changes are sorted into *waves*, between which the writer pauses so that the
+//! The order of the writes. The changes are sorted into *waves*, between which the writer pauses so that the
 //! controllers can follow. The rules come from how Kubernetes behaves:
 //!
-//! - The garbage collector remembers the UIDs of deleted owners, and deletes each dependent of theirs that it examines, even if the
-//!   owner exists again. It examines an object if it sees a dependent of this object first, and each resource has a watch of its own.
-//!   So a pause follows an owner that has owners itself.
+//! - The garbage collector deletes a dependent whose owner is missing, so owners come first. It also examines an owner whose
+//!   dependent it sees first, which is fatal if that has an owner with an old UID (see `uids`). So a pause follows such an owner.
 //! - A controller creates an empty claim or a new Secret if it misses one. So data comes before the objects that use or own it.
 //! - The API server refuses to create objects in a missing namespace, and hides the resources of a missing definition. So both come
 //!   last, and no controller replaces an object that is not yet restored.
@@ -16,22 +15,13 @@
 //! do not delete. The *holder* of a volume is its claim, and that of an `IPAddress` or of hand-written Endpoints is the Service.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
-
-use remex_model::{Error, Revision};
-use remex_ops::Call;
 
 use crate::ObjectId;
 use crate::undo::facts::{Role, containers};
-use crate::undo::read::Source;
-use crate::undo::{Action, Change, OWNER_LEVELS_MAX};
+use crate::undo::{Action, Change};
 
-/// The time in which the controllers see a wave of writes, and its increase for each dependent.
-pub(super) const PAUSE: Duration = Duration::from_secs(2);
-const PAUSE_PER_DEPENDENT: Duration = Duration::from_millis(4);
-const PAUSE_MAX: Duration = Duration::from_secs(20);
-/// By default, the garbage collector sends 40 requests per second, and needs one or two for a dependent.
-const COLLECTOR_MS_PER_DEPENDENT: u64 = 35;
+/// A longer chain of owners keeps its order, but gets no further pauses.
+const PAUSES_MAX: usize = 8;
 
 /// When an object is written. In a comparison, the wave counts first.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -66,7 +56,7 @@ struct Rule<'a> {
     needs_pause: bool,
 }
 
-/// Sorts changes into waves, between which the writer must [`pause`].
+/// Sorts changes into waves, between which the writer must pause.
 pub(in crate::undo) fn waves(changes: &[Change]) -> Vec<Vec<Change>> {
     let (mut deletes, mut puts): (Vec<_>, Vec<_>) =
         changes.iter().partition(|change| change.action() == Action::Delete);
@@ -101,13 +91,6 @@ pub(in crate::undo) fn waves(changes: &[Change]) -> Vec<Vec<Change>> {
     last.extend(deletes.into_iter().cloned());
     waves.push(last);
     waves
-}
-
-/// Returns the time to wait after a wave. If the writes were slow, the controllers probably are too.
-pub(super) fn pause(wave: &[Change], write_time: Duration) -> Duration {
-    let dependents = wave.iter().filter(|change| change.version().has_owner());
-    let time_for_dependents: Duration = dependents.map(|_| PAUSE_PER_DEPENDENT).sum();
-    PAUSE_MAX.min(PAUSE + write_time + time_for_dependents)
 }
 
 /// Returns the place of each put, before `waves` moves objects after their holders.
@@ -155,13 +138,26 @@ fn places<'a>(puts: &[&'a Change]) -> Places<'a> {
 /// Gives each object the earliest place that the rules allow.
 fn follow_rules<'a>(puts: &[&'a Change], rules: &[Rule<'a>]) -> Places<'a> {
     let mut places: Places<'a> = puts.iter().map(|change| (&change.id, Place::default())).collect();
-    // Each pass settles one more level. The limits keep a cycle of owners from growing without end.
-    for _ in 0..OWNER_LEVELS_MAX {
-        for Rule { first, second, needs_pause } in rules {
-            let Place { wave, level: Level::Ordinary(level) } = places[first] else { continue };
-            let wave = OWNER_LEVELS_MAX.min(wave + usize::from(*needs_pause));
+    let mut rules_after = BTreeMap::<&ObjectId, Vec<&Rule<'_>>>::new();
+    let mut unmet = BTreeMap::<&ObjectId, usize>::new();
+    for rule in rules {
+        rules_after.entry(rule.first).or_default().push(rule);
+        *unmet.entry(rule.second).or_default() += 1;
+    }
+    let mut settled = Vec::from_iter(places.keys().copied().filter(|id| !unmet.contains_key(id)));
+    // If no object is settled, the remaining rules form a cycle, which is entered anywhere.
+    while let Some(first) = settled.pop().or_else(|| unmet.pop_first().map(|(id, _)| id)) {
+        let Place { wave, level: Level::Ordinary(level) } = places[first] else { continue };
+        for Rule { second, needs_pause, .. } in rules_after.remove(first).unwrap_or_default() {
+            let Some(count) = unmet.get_mut(second) else { continue };
+            let wave = PAUSES_MAX.min(wave + usize::from(*needs_pause));
             let earliest = Place { wave, level: Level::Ordinary(level + 1) };
             places.insert(second, places[second].max(earliest));
+            *count -= 1;
+            if *count == 0 {
+                unmet.remove(second);
+                settled.push(second);
+            }
         }
     }
     places
@@ -206,34 +202,4 @@ fn rules<'a>(puts: &[&'a Change], comes_last: impl Fn(&Change) -> bool) -> Vec<R
         }
     }
     rules
-}
-
-/// Estimates how long the garbage collector still examines the dependents of the deleted owners. It would delete a dependent
-/// that is restored during this time.
-pub(in crate::undo) async fn collector_delay(
-    call: &Call,
-    changes: &[Change],
-    at: Revision,
-) -> Result<Duration, Error> {
-    let mut dependents = BTreeMap::<&ObjectId, u64>::new();
-    for owner in changes.iter().flat_map(|change| &change.owners) {
-        *dependents.entry(owner).or_default() += 1;
-    }
-    // Each item has the time of a deletion, and the number of dependents that it has queued.
-    let mut deletions = Vec::new();
-    for owner in changes.iter().filter(|change| change.current.is_none()) {
-        let Some(count) = dependents.get(&owner.id) else { continue };
-        let deletion = Source::Store(call).last_change(&owner.key, at).await?;
-        if let Some(time_ms) = deletion.and_then(|deletion| deletion.time_ms) {
-            deletions.push((time_ms, *count));
-        }
-    }
-    // The collector has one queue, so the work for a deletion begins when that for the earlier ones is done.
-    deletions.sort_unstable();
-    let mut end_ms = 0;
-    for (time_ms, count) in deletions {
-        end_ms = time_ms.max(end_ms).saturating_add(count * COLLECTOR_MS_PER_DEPENDENT);
-    }
-    let now_ms = call.service().log_time().to_stored_ms();
-    Ok(Duration::from_millis(end_ms.saturating_sub(now_ms)))
 }

@@ -1,9 +1,9 @@
-//! [`Role`]: the kinds for which an undo has rules of its own.
+//! [`Role`]: the kinds for which the log or the undo has rules of its own.
 
 use crate::{ObjectId, Resource};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::undo) enum Role {
+pub(crate) enum Role {
     Namespace,
     /// A CustomResourceDefinition.
     Definition,
@@ -28,6 +28,7 @@ pub(in crate::undo) enum Role {
     Claim,
     /// A PersistentVolume.
     Volume,
+    VolumeAttachment,
     ConfigMap,
     Secret,
     ServiceAccount,
@@ -39,7 +40,7 @@ pub(in crate::undo) enum Role {
 }
 
 impl Role {
-    pub(in crate::undo) fn of(resource: &Resource) -> Self {
+    pub(crate) fn of(resource: &Resource) -> Self {
         match (resource.group(), resource.plural()) {
             ("", "namespaces") => Self::Namespace,
             ("apiextensions.k8s.io", "customresourcedefinitions") => Self::Definition,
@@ -59,6 +60,7 @@ impl Role {
             ("networking.k8s.io", "ipaddresses") => Self::IpAddress,
             ("", "persistentvolumeclaims") => Self::Claim,
             ("", "persistentvolumes") => Self::Volume,
+            ("storage.k8s.io", "volumeattachments") => Self::VolumeAttachment,
             ("", "configmaps") => Self::ConfigMap,
             ("", "secrets") => Self::Secret,
             ("", "serviceaccounts") => Self::ServiceAccount,
@@ -73,12 +75,22 @@ impl Role {
     }
 
     /// Returns whether other objects can exist only while such an object does.
-    pub(in crate::undo) fn is_container(self) -> bool {
+    pub(crate) fn is_container(self) -> bool {
         matches!(self, Self::Namespace | Self::Definition)
     }
 
+    /// Returns whether the deletion of such an object can destroy data that no undo brings back.
+    pub(crate) fn holds_data(self) -> bool {
+        self.is_container() || matches!(self, Self::Claim | Self::Volume)
+    }
+
+    /// Returns whether such objects only record where a Service and its Pods can be reached.
+    pub(crate) fn follows_service(self) -> bool {
+        matches!(self, Self::Endpoints | Self::EndpointSlice | Self::IpAddress)
+    }
+
     /// Returns whether a built-in controller usually makes such objects from their owner.
-    pub(in crate::undo) fn is_usually_derived(self) -> bool {
+    pub(crate) fn is_usually_derived(self) -> bool {
         matches!(
             self,
             Self::ReplicaSet
@@ -90,7 +102,7 @@ impl Role {
     }
 
     /// Returns whether a controller keeps Pods running for such an object.
-    pub(in crate::undo) fn is_workload(self) -> bool {
+    pub(crate) fn is_workload(self) -> bool {
         matches!(
             self,
             Self::Deployment | Self::StatefulSet | Self::DaemonSet | Self::ReplicaSet | Self::Job
@@ -99,7 +111,7 @@ impl Role {
 }
 
 /// Returns the namespace and the CustomResourceDefinition without which an object cannot exist. The undo calls both *containers*.
-pub(in crate::undo) fn containers(id: &ObjectId) -> Vec<ObjectId> {
+pub(crate) fn containers(id: &ObjectId) -> Vec<ObjectId> {
     let mut containers = Vec::from_iter(id.namespace.as_ref().map(ObjectId::namespace));
     if id.resource.is_custom() {
         containers.push(ObjectId::definition(&id.resource));
@@ -108,12 +120,12 @@ pub(in crate::undo) fn containers(id: &ObjectId) -> Vec<ObjectId> {
 }
 
 /// Returns the resource that a `CustomResourceDefinition` with this name defines.
-pub(in crate::undo) fn defined_resource(name: &str) -> Option<Resource> {
+pub(crate) fn defined_resource(name: &str) -> Option<Resource> {
     let (plural, group) = name.split_once('.')?;
     Some(Resource::new(group, plural))
 }
 
 /// Returns the object with the same name in another resource of the core group.
-pub(in crate::undo) fn sibling(id: &ObjectId, plural: &str) -> ObjectId {
+pub(crate) fn sibling(id: &ObjectId, plural: &str) -> ObjectId {
     ObjectId { resource: Resource::new("", plural), ..id.clone() }
 }

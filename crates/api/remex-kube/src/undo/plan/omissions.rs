@@ -1,0 +1,180 @@
+//! Names what the user may expect in the list, and what is not in it. Nothing here adds a row.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use remex_model::Error;
+
+use super::Planner;
+use crate::ObjectId;
+use crate::undo::facts::{Role, Version, containers};
+use crate::undo::read::Source;
+use crate::undo::read::deletions::SAME_COMMAND_MS;
+use crate::undo::read::survey::Sketch;
+use crate::undo::warnings::Warning;
+
+const MAY_BELONG: &str = "Remex cannot see whether an encrypted object belongs to the others; undo it by its name, or accept this with --except";
+
+impl Planner<'_> {
+    /// Names the deleted objects near the restored ones. `unknown` are the encrypted objects that might be selected.
+    pub(super) async fn name_other_parts(
+        &mut self,
+        unknown: &BTreeSet<ObjectId>,
+    ) -> Result<(), Error> {
+        for id in unknown {
+            let sides = self.read(id).await?;
+            let differs = match sides.current.zip(sides.earlier) {
+                Some((now, then)) => !now.has_content_of(&then),
+                None => true,
+            };
+            let is_wanted = differs
+                && (!self.goal.options.restores_only || self.current.get(id).await?.is_none());
+            if is_wanted && !self.is_decided(id) {
+                self.leave_out_because(id, MAY_BELONG);
+            }
+        }
+        self.name_deleted_neighbors().await?;
+        let together = &self.goal.deleted_together;
+        let Some(start) = together.values().min() else { return Ok(()) };
+        for id in together.keys() {
+            if !self.is_decided(id) && self.current.get_alive(id).await?.is_none() {
+                self.warnings.add(Warning::DeletedTogether(*start), id);
+            }
+        }
+        Ok(())
+    }
+
+    async fn name_deleted_neighbors(&mut self) -> Result<(), Error> {
+        let restored = self.restored();
+        let Some(first) = restored.first() else { return Ok(()) };
+        let survey = self.survey().await?;
+        if survey.is_partly_denied {
+            self.warnings.add(Warning::UnseenParts, &first.id);
+        }
+        for resource in
+            survey.compacted.iter().filter(|resource| !Role::of(resource).is_usually_derived())
+        {
+            self.warnings.add(Warning::ShortHistory(resource.to_string()), &first.id);
+        }
+        let namespaces = BTreeSet::from_iter(
+            restored.iter().filter_map(|version| version.id.namespace.as_ref()),
+        );
+        let releases =
+            BTreeSet::from_iter(restored.iter().filter_map(|version| version.release.as_ref()));
+        let is_near = |sketch: &&Sketch| {
+            sketch.id.namespace.as_ref().is_some_and(|name| namespaces.contains(name))
+                || sketch.release.as_ref().is_some_and(|release| releases.contains(release))
+                || sketch.references.iter().any(|target| self.changes.contains_key(target))
+        };
+        let mut near = BTreeSet::new();
+        for sketch in survey.sketches.iter().filter(is_near) {
+            near.insert(&sketch.id);
+            // A ClusterRoleBinding, for example, is useless without its role.
+            near.extend(&sketch.references);
+        }
+        // An operator keeps the passwords of its resources in Secrets, which these resources own.
+        let has_operator = restored.iter().any(|version| version.id.resource.is_custom());
+        for sketch in
+            survey.sketches.iter().filter(|sketch| near.contains(&sketch.id) && !sketch.is_derived)
+        {
+            let id = &sketch.id;
+            if self.is_decided(id) || self.current.get_alive(id).await?.is_some() {
+                continue;
+            }
+            match &sketch.release {
+                Some(release) => {
+                    self.warnings.add(Warning::RestOfRelease(release.name.clone()), id)
+                }
+                None if !sketch.is_readable && has_operator => {
+                    self.leave_out_because(id, MAY_BELONG)
+                }
+                None if self.goal.deleted_together.contains_key(id) => {}
+                None => self.warnings.add(Warning::DeletedToo, id),
+            }
+        }
+        Ok(())
+    }
+
+    fn is_decided(&self, id: &ObjectId) -> bool {
+        self.changes.contains_key(id) || self.is_excluded(id)
+    }
+
+    /// Warns about all that has happened between the chosen moment and the deletions, because the undo takes that back too.
+    /// Returns the last versions of the objects that were deleted in this time, also beside the selected ones.
+    pub(super) async fn name_lost_changes(&mut self) -> Result<Vec<Version>, Error> {
+        let restored = self.restored();
+        let is_about_deletions = !restored.is_empty() || self.goal.options.restores_only;
+        if self.goal.entry.is_some() || !is_about_deletions {
+            return Ok(Vec::new());
+        }
+        self.name_outdated_restores().await?;
+        // The revision of a backup has no meaning in the store.
+        if matches!(self.earlier.source, Source::Backup(_)) {
+            return Ok(Vec::new());
+        }
+        let mut places =
+            BTreeSet::from_iter(restored.iter().flat_map(|version| containers(&version.id)));
+        places.extend(restored.iter().map(|version| version.id.clone()));
+        let mut selections =
+            Vec::from_iter(places.iter().filter_map(|id| self.current.selection_of_contents(id)));
+        if !selections.contains(&self.goal.selection) {
+            selections.push(self.goal.selection.clone());
+        }
+        let period = [self.earlier.at, self.current.at];
+        let deletions = self
+            .current
+            .deletions(&selections, period, |role| role != Role::Pod && !role.follows_service())
+            .await?;
+        let mut vanished = Vec::from_iter(deletions.into_iter().map(|deletion| deletion.last));
+        vanished.retain(|last| last.at >= self.earlier.at);
+        for last in &vanished {
+            if last.record.create_revision > self.earlier.at
+                && !self.is_decided(&last.id)
+                && self.is_requested(last)
+            {
+                self.warnings.add(Warning::CreatedLater, &last.id);
+            }
+        }
+        Ok(vanished)
+    }
+
+    /// Warns about the restored objects that had changed before their deletion, or were deleted before the others.
+    async fn name_outdated_restores(&mut self) -> Result<(), Error> {
+        let mut revisions = BTreeMap::new();
+        let mut times = Vec::new();
+        for version in self.restored() {
+            if self.is_replaceable(&version).await? {
+                continue;
+            }
+            let Some(deletion) = self.current.deletion_of(&version.id, self.current.at).await?
+            else {
+                continue;
+            };
+            if !deletion.last.has_content_of(&version) {
+                self.warnings.add(Warning::ChangedBeforeDeletion, &version.id);
+            }
+            revisions.insert(version.id.clone(), deletion.last.at);
+            times.push((deletion.time_ms, version));
+        }
+        // Kubernetes deletes dependents and contents long after the command, so only the other objects show when it ran.
+        times.retain(|(_, version)| {
+            let own = revisions[&version.id];
+            let follows_container = containers(&version.id)
+                .iter()
+                .any(|id| revisions.get(id).is_some_and(|start| *start <= own));
+            !follows_container && !version.has_owner() && version.role() != Role::Volume
+        });
+        times.sort_by_key(|(time_ms, version)| (*time_ms, revisions[&version.id]));
+        let Some((mut series_start_ms, _)) = times.pop() else { return Ok(()) };
+        for (time_ms, version) in times.into_iter().rev() {
+            let is_in_series = series_start_ms - time_ms <= SAME_COMMAND_MS;
+            if is_in_series {
+                series_start_ms = time_ms;
+            }
+            // A revoked permission is worth a false alarm.
+            if !is_in_series || version.role() == Role::Binding {
+                self.warnings.add(Warning::DeletedEarlier, &version.id);
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,91 @@
+//! [`Deletion`]: how an object was just before its deletion began. A comparison of two moments cannot show that.
+
+use std::collections::BTreeSet;
+
+use remex_model::{Consistency, Error, ErrorCode, HistoryPosition, ReadHistory, Revision};
+
+use super::{Budget, Reader, Source, before, unless};
+use crate::undo::facts::{Role, Version};
+use crate::{ObjectId, Selection};
+
+/// Deletions without a longer gap between them may come from one command.
+pub(in crate::undo) const SAME_COMMAND_MS: u64 = 10_000;
+/// Number of changes in one read.
+const READ_CHANGES: usize = 1000;
+
+pub(in crate::undo) struct Deletion {
+    /// The last version. The deletion began in the revision after its `at`.
+    pub(in crate::undo) last: Version,
+    /// When it began. 0 if the history has no time.
+    pub(in crate::undo) time_ms: u64,
+}
+
+impl Reader<'_> {
+    /// Returns the deletion of an object that is gone or being deleted at the revision `at`, if the history has it.
+    pub(in crate::undo) async fn deletion_of(
+        &self,
+        id: &ObjectId,
+        at: Revision,
+    ) -> Result<Option<Deletion>, Error> {
+        let key = self.registry.key(id);
+        let Some(change) = self.source.last_change(&key, at).await? else { return Ok(None) };
+        let is_gone = change.record.is_none();
+        let existed_at = if is_gone { before(change.revision) } else { at };
+        let stored = unless(ErrorCode::Compacted, self.read(id, existed_at).await)?.flatten();
+        let Some(stored) = stored.filter(|version| is_gone || version.is_deleting) else {
+            return Ok(None);
+        };
+        let last = self.skip_deletion(stored).await?;
+        let start = self.source.last_change(&key, at.min(Revision(last.at.get() + 1))).await?;
+        Ok(Some(Deletion { last, time_ms: start.and_then(|start| start.time_ms).unwrap_or(0) }))
+    }
+
+    /// Returns the deletions in a period that are not taken back at its end, as far as the caller may read them. It skips
+    /// derived objects, and the kinds that `is_wanted` rejects.
+    pub(in crate::undo) async fn deletions(
+        &self,
+        selections: &[Selection],
+        [first, last]: [Revision; 2],
+        is_wanted: fn(Role) -> bool,
+    ) -> Result<Vec<Deletion>, Error> {
+        let Source::Store(call) = self.source else { return Ok(Vec::new()) };
+        let mut folders = Vec::new();
+        for selection in selections {
+            folders.extend(self.source.folders(selection, &[last]).await?);
+        }
+        folders.retain(|folder| folder.resource.as_ref().map(Role::of).is_some_and(is_wanted));
+        let mut ranges = Vec::new();
+        for folder in folders {
+            ranges.extend(self.source.readable(folder.range).await?);
+        }
+        let mut budget = Budget::default();
+        let mut seen = BTreeSet::new();
+        let mut deletions = Vec::new();
+        for range in ranges {
+            let mut read = ReadHistory::default();
+            read.range = range;
+            read.from = Some(first);
+            read.start = Some(HistoryPosition { revision: last, after: None });
+            read.limit = READ_CHANGES;
+            read.keys_only = true;
+            while read.start.is_some() {
+                let page = call.history(read.clone(), Consistency::Stale).await?;
+                read.start = page.next;
+                let mut changed = Vec::from_iter(
+                    page.changes.iter().filter_map(|change| self.registry.parse(&change.key)),
+                );
+                changed.retain(|id| seen.insert(id.clone()));
+                for id in changed {
+                    budget.count_bytes(size_of::<ObjectId>() + id.name.len())?;
+                    let deletion = self.deletion_of(&id, last).await?;
+                    let Some(deletion) = deletion.filter(|it| !it.last.is_derived()) else {
+                        continue;
+                    };
+                    budget.count_object(&deletion.last)?;
+                    deletions.push(deletion);
+                }
+            }
+        }
+        Ok(deletions)
+    }
+}

@@ -3,6 +3,7 @@
 //! Masks are applied before the comparison, so no part of a difference can contain a masked value.
 
 use remex_ops::diff::{self, ChangeType, Detail, Hunk, KeyDifference, PathChange};
+use remex_ops::json::TreeBudget;
 use serde_json::Value;
 
 use crate::object::{LAST_APPLIED, Object, State, View};
@@ -166,7 +167,7 @@ fn list_fields(old: &Value, new: &Value, view: View) -> (Vec<FieldChange>, bool)
 /// Converts the pointer of a change to a path in which the items of lists have their names.
 fn format_path(change: &PathChange, object: &Value) -> String {
     let removed = change.old.as_ref().filter(|_| change.new.is_none());
-    let removed: Option<Value> = removed.map(|old| serde_json::from_str(old).unwrap_or_default());
+    let removed = removed.map(|old| parse_part(old));
     let (mut path, mut place) = (String::new(), object);
     let mut tokens = change.path.split('/').skip(1).peekable();
     while let Some(token) = tokens.next() {
@@ -186,6 +187,11 @@ fn format_path(change: &PathChange, object: &Value) -> String {
         }
     }
     path
+}
+
+/// Parses one side of a change. It is `null` if it was shortened, or if the budget refuses it.
+fn parse_part(json: &str) -> Value {
+    TreeBudget::default().parse_json(json.as_bytes()).unwrap_or_default()
 }
 
 /// Names the images first, because they are what a rollout is about.
@@ -218,7 +224,7 @@ fn summarize_image(field: &FieldChange) -> Option<String> {
         return None;
     }
     let [old, new] = [old, new].map(|container| {
-        let container: Value = serde_json::from_str(container.as_ref()?).ok()?;
+        let container = parse_part(container.as_ref()?);
         container.get("image").map(Value::to_string)
     });
     (old != new)

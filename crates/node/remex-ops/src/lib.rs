@@ -55,6 +55,8 @@ pub mod transaction;
 pub mod watch;
 
 pub use call::{Call, WriteCheck};
+#[doc(hidden)]
+pub use compute::announce_memory;
 pub use compute::compute;
 pub use deadline::within;
 pub use durations::Durations;

@@ -29,7 +29,6 @@ use remex_model::Record;
 use remex_ops::browse::Decoded;
 use serde_json::{Map, Value, json};
 
-use self::budget::Budget;
 pub(crate) use self::draft::Draft;
 pub(crate) use self::mask::LAST_APPLIED;
 use self::protobuf::Message;
@@ -98,22 +97,26 @@ impl Object {
         if let Some(rest) = stored.strip_prefix(b"k8s:enc:") {
             return Some(Self::describe_encrypted(stored, rest));
         }
-        let Message { mut members, unnamed_field } = match stored.strip_prefix(MAGIC) {
+        let Message { mut members, unnamed_field, mut budget } = match stored.strip_prefix(MAGIC) {
             Some(envelope) => match decode_envelope(envelope) {
                 Ok(message) => message,
                 Err(damage) => {
                     return Some(Self::describe_damaged(stored, read_type(envelope), damage));
                 }
             },
-            None => Message { members: decode_json(stored)?, unnamed_field: None },
+            None => decode_json(stored).ok()?,
         };
-        served::convert(&mut members);
+        served::convert(&mut members, &mut budget);
         Some(Self { json: members.into(), state: State::Decoded, hash: None, unnamed_field })
     }
 
     /// Describes a value that should be an object, but for which [`Object::decode`] returns `None`.
     pub fn describe_foreign(stored: &[u8]) -> Self {
-        Self::describe_damaged(stored, Map::new(), Damage::Foreign)
+        let damage = match decode_json(stored) {
+            Err(limit @ (Damage::TooLarge | Damage::TooDeep)) => limit,
+            _ => Damage::Foreign,
+        };
+        Self::describe_damaged(stored, Map::new(), damage)
     }
 
     fn describe_encrypted(stored: &[u8], rest: &[u8]) -> Self {
@@ -254,7 +257,7 @@ fn to_name(bytes: &[u8]) -> Option<&str> {
 }
 
 fn decode_envelope(envelope: &[u8]) -> Result<Message, Damage> {
-    let (budget, fields) = (Budget::for_value(envelope)?, Fields::parse(envelope)?);
+    let (budget, fields) = (budget::for_value(envelope)?, Fields::parse(envelope)?);
     let names = read_type(envelope);
     let name = |field| names.get(field).and_then(Value::as_str).ok_or(Damage::Malformed);
     let schema = schema::find_kind(name("apiVersion")?, name("kind")?);
@@ -278,14 +281,21 @@ fn list_stable_fields(stored: &[u8]) -> Option<impl Iterator<Item = (u64, Wire<'
     Some(names.chain(metadata.filter(|(number, _)| *number != MANAGED_FIELDS)).chain(rest))
 }
 
-fn decode_json(stored: &[u8]) -> Option<Map<String, Value>> {
+fn decode_json(stored: &[u8]) -> Result<Message, Damage> {
     // Most other JSON is recognized without parsing it.
-    if !stored.starts_with(b"{") || !str::from_utf8(stored).ok()?.contains("\"apiVersion\"") {
-        return None;
+    let has_version = || str::from_utf8(stored).is_ok_and(|text| text.contains("\"apiVersion\""));
+    if !stored.starts_with(b"{") || !has_version() {
+        return Err(Damage::Foreign);
     }
-    let Value::Object(object) = Budget::for_value(stored).ok()?.parse_json(stored).ok()? else {
-        return None;
-    };
-    let is_typed = object.get("apiVersion")?.is_string() && object.get("kind")?.is_string();
-    (is_typed && object.get("metadata")?.is_object()).then_some(object)
+    let mut budget = budget::for_value(stored)?;
+    let json = budget.parse_json(stored)?;
+    let is_typed =
+        ["apiVersion", "kind"].iter().all(|name| json.get(name).is_some_and(Value::is_string));
+    let has_metadata = json.get("metadata").is_some_and(Value::is_object);
+    match json {
+        Value::Object(members) if is_typed && has_metadata => {
+            Ok(Message { members, unnamed_field: None, budget })
+        }
+        _ => Err(Damage::Foreign),
+    }
 }

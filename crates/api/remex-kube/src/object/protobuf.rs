@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use jiff::{SignedDuration, civil};
+use remex_ops::json::TreeBudget;
 use serde_json::{Map, Value};
 
-use super::budget::{Budget, MAP_BYTES, VALUE_BYTES};
 use super::schema::{self, Content, Field, Shape};
 use super::wire::{Damage, Fields, Wire};
 
@@ -19,13 +19,14 @@ pub(super) struct Message {
     pub(super) members: Map<String, Value>,
     /// See [`Object::unnamed_field`](super::Object::unnamed_field).
     pub(super) unnamed_field: Option<String>,
+    pub(super) budget: TreeBudget,
 }
 
 /// Decodes an object. `schema` is `None` for an unknown kind.
 pub(super) fn decode(
     bytes: &[u8],
     schema: Option<&[Field]>,
-    budget: Budget,
+    budget: TreeBudget,
 ) -> Result<Message, Damage> {
     let fields = Fields::parse(bytes)?;
     let mut decoder = Decoder { budget, depth: 0, path: Vec::new(), unnamed_field: None };
@@ -34,11 +35,11 @@ pub(super) fn decode(
         None => (decoder.read_message(fields.clone(), &[schema::METADATA]))
             .or_else(|_| decoder.read_message(fields, &[])),
     }?;
-    Ok(Message { members, unnamed_field: decoder.unnamed_field })
+    Ok(Message { members, unnamed_field: decoder.unnamed_field, budget: decoder.budget })
 }
 
 struct Decoder {
-    budget: Budget,
+    budget: TreeBudget,
     depth: usize,
     /// The names of the fields around the current message. An inline field has an empty name.
     path: Vec<&'static str>,
@@ -54,7 +55,7 @@ impl Decoder {
         if self.depth == DEPTH_MAX {
             return Err(Damage::TooDeep);
         }
-        self.budget.spend(MAP_BYTES)?;
+        self.budget.spend(TreeBudget::MAP_BYTES)?;
         self.depth += 1;
         let object = self.read_fields(fields, schema);
         self.depth -= 1;
@@ -68,7 +69,7 @@ impl Decoder {
     ) -> Result<Map<String, Value>, Damage> {
         let (mut by_number, mut object) = (BTreeMap::<u64, Vec<Wire<'_>>>::new(), Map::new());
         for (number, wire) in fields {
-            self.budget.spend(VALUE_BYTES)?;
+            self.budget.spend(TreeBudget::VALUE_BYTES)?;
             by_number.entry(number).or_default().push(wire);
         }
         for field in schema {
@@ -116,7 +117,7 @@ impl Decoder {
                 wires.iter().map(|it| self.read_value(field.content, Some(*it))).collect()
             }
             (Shape::Map, _) => {
-                self.budget.spend(MAP_BYTES)?;
+                self.budget.spend(TreeBudget::MAP_BYTES)?;
                 wires.iter().map(|entry| self.read_entry(field.content, *entry)).collect()
             }
         }
@@ -142,7 +143,7 @@ impl Decoder {
             Content::String => to_text(bytes),
             Content::Bytes => wire.map(|_| STANDARD.encode(bytes)).into(),
             Content::Strings => {
-                self.budget.spend(fields()?.count() * VALUE_BYTES)?;
+                self.budget.spend(fields()?.count() * TreeBudget::VALUE_BYTES)?;
                 let items = fields()?.map(|(_, item)| self.read_value(Content::String, Some(item)));
                 items.collect::<Result<_, _>>()?
             }

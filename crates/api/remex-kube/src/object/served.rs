@@ -1,23 +1,25 @@
 //! The few kinds that the API server serves in another form than it stores.
 
+use remex_ops::json::TreeBudget;
 use serde_json::{Map, Value};
 
-use super::budget::Budget;
+use super::budget::admit_copies;
 
 /// Converts a stored object to the form that `kubectl get` shows.
-pub(super) fn convert(object: &mut Map<String, Value>) {
+pub(super) fn convert(object: &mut Map<String, Value>, budget: &mut TreeBudget) {
     let text = |name| object.get(name).and_then(Value::as_str).unwrap_or_default();
     match (text("apiVersion"), text("kind")) {
         ("apps/v1", "StatefulSet") => {
             let claims = object.get_mut("spec").and_then(|it| it.get_mut("volumeClaimTemplates"));
-            for claim in objects_in(claims) {
+            // No real claim is empty, and the budget has not counted a map for one that is.
+            for claim in objects_in(claims).filter(|claim| !claim.is_empty()) {
                 claim.insert("apiVersion".to_owned(), "v1".into());
                 claim.insert("kind".to_owned(), "PersistentVolumeClaim".into());
             }
         }
         ("apiextensions.k8s.io/v1beta1", "CustomResourceDefinition") => {
             let spec = object.get_mut("spec").and_then(Value::as_object_mut);
-            if let Some(spec) = spec.filter(|spec| can_copy_to_versions(spec)) {
+            if let Some(spec) = spec.filter(|spec| can_copy_to_versions(spec, budget)) {
                 convert_definition(spec);
                 object.insert("apiVersion".to_owned(), "apiextensions.k8s.io/v1".into());
             }
@@ -55,12 +57,11 @@ const SHARED_FIELDS: [(&str, &str); 4] = [
 ];
 
 /// Checks that the copies of the shared fields stay within the limits of an object.
-fn can_copy_to_versions(spec: &Map<String, Value>) -> bool {
+fn can_copy_to_versions(spec: &Map<String, Value>, budget: &mut TreeBudget) -> bool {
     let Some(Value::Array(versions)) = spec.get("versions") else { return false };
     let shared = Vec::from_iter(SHARED_FIELDS.iter().filter_map(|(name, _)| spec.get(*name)));
     versions.len() == 1
-        || serde_json::to_vec(&shared)
-            .is_ok_and(|text| Budget::allows_copies(&text, versions.len()))
+        || serde_json::to_vec(&shared).is_ok_and(|text| admit_copies(budget, &text, versions.len()))
 }
 
 fn convert_definition(spec: &mut Map<String, Value>) {

@@ -282,3 +282,32 @@ fn value_that_would_expand_too_much_is_not_decoded() {
     let definition = json!({ "apiVersion": version, "kind": "CustomResourceDefinition", "metadata": {}, "spec": spec });
     assert_eq!(decode(definition.to_string().as_bytes()).json, definition);
 }
+
+fn as_json(version: &str, kind: &str, spec: &str) -> Vec<u8> {
+    format!(r#"{{"apiVersion":"{version}","kind":"{kind}","metadata":{{}},"spec":{spec}}}"#).into()
+}
+
+#[test]
+fn json_that_would_expand_too_much_is_described_as_too_large() {
+    let stored = as_json("a/v1", "A", &format!("[{}0]", r#"{"a":0},"#.repeat(100_000)));
+    assert_eq!(Object::decode(&stored), None);
+    let described = Object::describe_foreign(&stored);
+    assert_eq!(described.json["damaged"]["reason"], Damage::TooLarge.describe());
+}
+
+#[test]
+fn string_never_becomes_a_tree() {
+    let hidden = r#"{"$serde_json::private::RawValue":"[0]"}"#;
+    assert_eq!(Object::decode(&as_json("a/v1", "A", hidden)), None);
+    let stored = store("apps/v1", "ControllerRevision", &[message(2, &[text(1, hidden)])]);
+    assert_eq!(decode(&stored).json["data"], hidden);
+}
+
+#[test]
+fn conversion_fills_no_maps_beyond_the_budget() {
+    let claims = as_json("apps/v1", "StatefulSet", r#"{"volumeClaimTemplates":[{}]}"#);
+    assert_eq!(decode(&claims).json["spec"]["volumeClaimTemplates"], json!([{}]));
+    let spec = format!(r#"{{"validation":0,"versions":[{}{{}}]}}"#, "{},".repeat(100_000));
+    let definition = as_json("apiextensions.k8s.io/v1beta1", "CustomResourceDefinition", &spec);
+    assert_eq!(decode(&definition).json["spec"]["versions"][0], json!({}));
+}

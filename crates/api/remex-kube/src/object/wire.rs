@@ -14,7 +14,7 @@ impl Damage {
         match self {
             Self::Malformed => "the value is incomplete or malformed",
             Self::TooDeep => "the value is nested too deeply",
-            Self::TooLarge => "the value is too large to decode",
+            Self::TooLarge => "the value is too large to decode; `remex get` returns its bytes",
             Self::Foreign => "the value is not in a known format of Kubernetes",
         }
     }

@@ -2,6 +2,7 @@
 
 mod scalar;
 
+use remex_ops::announce_memory;
 use serde_json::Value;
 
 use self::scalar::Style;
@@ -44,6 +45,7 @@ impl Writer {
     }
 
     fn begin_line(&mut self, indent: usize) {
+        announce_memory(self.text.len());
         if self.column > 0 {
             self.write("\n");
         }

@@ -33,6 +33,7 @@ pub use self::keys::{
 pub use self::pair::Pair;
 pub(crate) use self::range::resolve_up_to;
 pub use self::range::{Comparison, ComparisonPage, DifferencePage, compare, page};
+use crate::compute::announce_memory;
 use crate::json::Json;
 
 /// Time after which the comparison of two values stops to search for the smallest difference.
@@ -42,6 +43,8 @@ const SEARCH_ITEMS_MAX: usize = 200_000;
 /// Maximum number of lines, items and members of a value that is compared by its parts, because each one needs memory. Only a
 /// huge value can have more.
 const PARTS_MAX: usize = Limits::VALUE_BYTES_CEILING;
+/// Estimated memory of a part, with its share of the search for equal ones.
+const PART_BYTES: usize = 128;
 /// Maximum number of paths or lines in a difference.
 const ENTRIES_MAX: usize = 10_000;
 /// A difference ends after it has reached this size.
@@ -131,7 +134,7 @@ pub struct Digest {
 pub fn between(old: Option<&Value>, new: Option<&Value>) -> Difference {
     let bytes = [old, new].map(|value| value.map(|value| &value.bytes[..]));
     let mut budget = Budget::new();
-    let (detail, summary) = if bytes.into_iter().flatten().any(has_too_many_parts) {
+    let (detail, summary) = if !bytes.into_iter().flatten().all(|it| admit_parts(it, b"\n,")) {
         compare_bytes(bytes)
     } else if let Some(values) = both(bytes, |it| Json::parse(it).ok()) {
         json::compare(values, &mut budget)
@@ -163,14 +166,22 @@ pub fn between(old: Option<&Value>, new: Option<&Value>) -> Difference {
 
 /// Compares two texts by line, even if they are JSON. Also returns whether the result is truncated.
 pub fn between_lines(old: Option<&str>, new: Option<&str>) -> (Vec<Hunk>, bool) {
+    if ![old, new].into_iter().flatten().all(|text| admit_parts(text.as_bytes(), b"\n")) {
+        return (Vec::new(), true);
+    }
     let mut budget = Budget::new();
     let (hunks, _) = text::compare([old, new], &mut budget);
     (hunks, budget.is_truncated)
 }
 
-fn has_too_many_parts(value: &[u8]) -> bool {
-    let mut separators = value.iter().filter(|byte| matches!(byte, b'\n' | b','));
-    value.len() > PARTS_MAX && separators.nth(PARTS_MAX).is_some()
+/// Announces the memory for the parts of a value. Returns false if they are too many to compare.
+fn admit_parts(value: &[u8], separators: &[u8]) -> bool {
+    let parts = value.iter().filter(|byte| separators.contains(byte)).count();
+    if parts > PARTS_MAX {
+        return false;
+    }
+    announce_memory(parts * PART_BYTES);
+    true
 }
 
 fn describe_storage(new: &Value) -> String {

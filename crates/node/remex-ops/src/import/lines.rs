@@ -1,6 +1,5 @@
 //! Reads an export of Remex. A tool such as `jq` may have indented its objects, or put them into a list.
 
-use std::collections::BTreeMap;
 use std::io::{BufRead, Read};
 
 use remex_input::text::Cause;
@@ -121,8 +120,12 @@ fn parse_formatted(object: &RawValue, number: u64) -> Result<(Entry, Mark), Erro
 }
 
 fn is_listing(object: &str) -> bool {
-    let fields = serde_json::from_str::<BTreeMap<String, IgnoredAny>>(object);
-    fields.is_ok_and(|fields| fields.contains_key("items"))
+    #[derive(Deserialize)]
+    struct Listing {
+        #[serde(rename = "items")]
+        _items: IgnoredAny,
+    }
+    object.trim_ascii_start().starts_with('{') && serde_json::from_str::<Listing>(object).is_ok()
 }
 
 /// Adds advice if the first object shows that the input is not an export.

@@ -3,10 +3,9 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use remex_model::{Error, ErrorCode, Value};
-use serde::Deserialize;
 use serde_json::value::RawValue;
 
-use crate::json::Plain;
+use crate::json::{ShownBytes, TreeBudget};
 
 /// [`is_same_json`] does not parse longer values, because their trees need much memory.
 const COMPARED_BYTES_MAX: usize = 256 * 1024;
@@ -46,16 +45,10 @@ pub fn value_of_fields(
 
 /// Returns the bytes that a response shows as this `value`, if they are not JSON.
 pub(super) fn bytes_in(value: &RawValue) -> Result<Vec<u8>, Error> {
-    #[derive(Deserialize)]
-    #[serde(untagged, deny_unknown_fields)]
-    enum Shown {
-        Text(String),
-        Bytes { base64: String },
-    }
-    match serde_json::from_str(value.get()) {
-        Ok(Shown::Text(text)) => Ok(text.into()),
-        Ok(Shown::Bytes { base64 }) => decode(&base64),
-        Err(_) => {
+    match ShownBytes::parse(value) {
+        Some(ShownBytes::Text(text)) => Ok(text.into()),
+        Some(ShownBytes::Base64(base64)) => decode(&base64),
+        None => {
             let detail = r#"`json` is false, so `value` must be a string or {"base64":…}"#;
             Err(Error::new(ErrorCode::BadRequest, detail)
                 .hint("omit `json` to store the value as JSON"))
@@ -82,7 +75,7 @@ pub(super) fn is_same_json(value: &RawValue, text: &str) -> bool {
     if value.get() == text.trim_ascii() || value.get().len().max(text.len()) > COMPARED_BYTES_MAX {
         return true;
     }
-    let parse = |text| serde_json::from_str::<Plain>(text).and_then(|_| serde_json::from_str(text));
+    let parse = |text: &str| TreeBudget::default().parse_json(text.as_bytes());
     match (parse(value.get()), parse(text)) {
         (Ok(value), Ok(text)) => is_similar(&value, &text),
         _ => true,

@@ -8,6 +8,7 @@
 //! - A [`Json`] has at most [`DEPTH_MAX`] levels, so a function may recurse into it.
 //! - If an object has a name twice, the last member counts, as in jq, JavaScript and the comparisons of transactions.
 
+mod budget;
 mod layout;
 mod number;
 mod operations;
@@ -15,14 +16,19 @@ mod patch;
 mod plain;
 mod pointer;
 mod scan;
+mod shown_bytes;
 #[cfg(test)]
 mod tests;
 mod tree;
 mod value;
 
+#[doc(hidden)]
+pub use budget::{TreeBudget, TreeError};
 pub(crate) use patch::NewValue;
 pub use patch::Patch;
 #[doc(hidden)]
 pub use plain::Plain;
 pub use pointer::Pointer;
+#[doc(hidden)]
+pub use shown_bytes::ShownBytes;
 pub use value::{Content, DEPTH_MAX, Invalid, Json, Member};

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use remex_input::hint::Hint::IdempotencyKey;
 use remex_input::hint::for_http;
+use remex_input::memory;
 use remex_model::{
     Base, Command, Consistency, Error, ErrorCode, ExtendedCommand, ExtendedError, Failure, Get,
     GetResponse, Key, Outcome, ReadOptions, Reason, Refusal, Revision, Value, Write, Written,
@@ -26,7 +27,7 @@ use crate::json::NewValue;
 const ROUND_BYTES: usize = 1 << 20;
 /// A round takes no further request after it has computed for this time.
 const ROUND_TIME: Duration = Duration::from_millis(50);
-/// Maximum number of rounds of a node that compute at the same time.
+/// Maximum number of rounds of a node that compute at the same time. Each can need about 100 MiB for a long list.
 const COMPUTING_MAX: usize = 4;
 /// Maximum size of the proposed values of all rounds of a node.
 const PROPOSED_BYTES_MAX: u32 = 64 << 20;
@@ -41,7 +42,7 @@ pub(super) struct Capacity {
 impl Default for Capacity {
     fn default() -> Self {
         let proposed_bytes = Semaphore::new(PROPOSED_BYTES_MAX as usize);
-        Self { computing: Semaphore::new(COMPUTING_MAX), proposed_bytes }
+        Self { computing: Semaphore::new(memory::scale(COMPUTING_MAX)), proposed_bytes }
     }
 }
 

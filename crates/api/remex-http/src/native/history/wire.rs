@@ -6,7 +6,9 @@ use remex_input::hint::for_http;
 use remex_model::{Error, ErrorCode, HistoryEnd, Key, Moment, PastChange, Revision};
 use remex_ops::diff::{Detail, Digest, KeyDifference, PathChange};
 use remex_ops::history::Advice;
+use remex_ops::json::ShownBytes;
 use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 
 use super::readable::Readable;
 use crate::native::lease;
@@ -245,14 +247,23 @@ pub(crate) struct CompareBody {
 /// A key or a prefix: a string, or `{"base64": …}` if it is not UTF-8.
 #[derive(Debug, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Key))]
-#[serde(
-    untagged,
-    deny_unknown_fields,
-    expecting = "a key must be a string, or an object with `base64`"
-)]
+// `untagged` only describes the schema. Its decoder would build a tree of any JSON before refusing it.
+#[serde(untagged, deny_unknown_fields, try_from = "Box<RawValue>")]
 pub(crate) enum KeyField {
     Text(String),
     Bytes { base64: String },
+}
+
+impl TryFrom<Box<RawValue>> for KeyField {
+    type Error = &'static str;
+
+    fn try_from(json: Box<RawValue>) -> Result<Self, Self::Error> {
+        match ShownBytes::parse(&json) {
+            Some(ShownBytes::Text(text)) => Ok(Self::Text(text)),
+            Some(ShownBytes::Base64(base64)) => Ok(Self::Bytes { base64 }),
+            None => Err("a key must be a string, or an object with `base64`"),
+        }
+    }
 }
 
 impl KeyField {
@@ -273,10 +284,22 @@ impl KeyField {
 /// A revision, an age or a time in a request body.
 #[derive(Debug, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Moment))]
-#[serde(untagged, expecting = "a moment must be a revision, or a string with an age or a time")]
+#[serde(untagged, try_from = "Box<RawValue>")]
 pub(crate) enum MomentField {
     Revision(u64),
     Text(String),
+}
+
+impl TryFrom<Box<RawValue>> for MomentField {
+    type Error = &'static str;
+
+    fn try_from(json: Box<RawValue>) -> Result<Self, Self::Error> {
+        if let Ok(revision) = json.get().parse() {
+            return Ok(Self::Revision(revision));
+        }
+        let text = serde_json::from_str(json.get()).map(Self::Text);
+        text.or(Err("a moment must be a revision, or a string with an age or a time"))
+    }
 }
 
 impl MomentField {

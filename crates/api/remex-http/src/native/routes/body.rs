@@ -14,7 +14,7 @@ use crate::native::media;
 use crate::parse::text_body;
 use crate::payload::Payload;
 
-/// No request with fixed fields has more JSON items. `serde` would keep all items of a field that can have several types.
+/// No request with fixed fields has more JSON items.
 const ITEMS_MAX: usize = 4 * 1024;
 
 /// Returns the length for which the server has reserved memory at most.

@@ -83,7 +83,7 @@ def judge(trial: Trial) -> None:
             use_shop(api)
         with trial.check("the undo is audited, and can be undone"):
             expect(remex(cluster, "audit", "--output=json").count('"kube.undo"'), 3)
-            undo(cluster, str(result["entry"]), "ns/shop,pvc", f"--wait={WAIT_SECONDS_MAX}s")
+            undo(cluster, str(result["entry"]), "ns,pvc", f"--wait={WAIT_SECONDS_MAX}s")
             expect(api.status_of("GET", SHOP), 404)
             expect(read_uids(api, f"{SHOP}/configmaps", f"{SHOP_APPS}/deployments"), set())
             api.create(f"{CORE}/services", "heir", spec=ADDRESS | NODE_PORT)

@@ -3,6 +3,7 @@
 //! `metadata.managedFields` has an entry for each manager, with the fields that it owns and the second of its last change.
 //! Kubernetes records no manager for a deletion, nor for an update that only removes fields.
 
+use remex_ops::json::TreeBudget;
 use serde_json::Value;
 
 use crate::{Object, ObjectDifference, View};
@@ -102,7 +103,8 @@ fn owns(mut set: &Value, mut value: &Value, pointer: &str) -> bool {
 
 /// Returns whether a name such as `k:{"name":"web"}` or `v:"text"` stands for an item of a list.
 fn selects(name: &str, item: &Value) -> bool {
-    match name.split_once(':').map(|(kind, json)| (kind, serde_json::from_str(json))) {
+    let parse = |json: &str| TreeBudget::default().parse_json(json.as_bytes());
+    match name.split_once(':').map(|(kind, json)| (kind, parse(json))) {
         Some(("k", Ok(Value::Object(keys)))) => keys.iter().all(|(key, value)| item[key] == *value),
         Some(("v", Ok(value))) => *item == value,
         _ => false,
@@ -131,6 +133,12 @@ mod tests {
             "metadata": {"managedFields": entries.collect::<Value>()},
             "spec": {"replicas": 1, "containers": [{"name": "web", "image": "a"}]},
         })
+    }
+
+    #[test]
+    fn string_in_the_name_of_an_item_never_becomes_a_tree() {
+        assert!(selects("v:[0]", &json!([0])));
+        assert!(!selects(r#"v:{"$serde_json::private::RawValue":"[0]"}"#, &json!([0])));
     }
 
     #[test]

@@ -170,8 +170,13 @@ impl<'a> Past<'a> {
         Ok(self.reader.call.history(read, Consistency::Stale).await?.changes)
     }
 
-    /// Returns the first objects of a range as they were at a revision.
-    pub(super) async fn list(&self, range: KeyRange, at: Revision) -> Result<Vec<Value>, Error> {
+    /// Reads the first objects of a range as they were at a revision. Only the results of `examine` stay in memory.
+    pub(super) async fn list<T: Send + 'static>(
+        &self,
+        range: KeyRange,
+        at: Revision,
+        examine: impl Fn(Value) -> T + Send + 'static,
+    ) -> Result<Vec<T>, Error> {
         if !self.reader.may_read(&range) {
             return Ok(Vec::new());
         }
@@ -190,7 +195,9 @@ impl<'a> Past<'a> {
                 if bytes > LISTED_BYTES_MAX {
                     break;
                 }
-                objects.extend(Object::decode(&item.record.value.bytes).map(Object::into_json));
+                objects.extend(
+                    Object::decode(&item.record.value.bytes).map(|it| examine(it.into_json())),
+                );
             }
             objects
         })
@@ -199,7 +206,7 @@ impl<'a> Past<'a> {
 
     /// Returns an object as it was at a revision.
     pub(super) async fn get(&self, id: &ObjectId, at: Revision) -> Result<Option<Value>, Error> {
-        Ok(self.list(self.range_of(id), at).await?.pop())
+        Ok(self.list(self.range_of(id), at, |object| object).await?.pop())
     }
 }
 

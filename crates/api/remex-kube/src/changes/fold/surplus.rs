@@ -153,7 +153,8 @@ impl Case<'_> {
         for (end, field, default) in JOB_ENDS {
             if find_condition(&self.object, end).is_some() {
                 let limit = self.owner["spec"][field].as_u64().unwrap_or(default);
-                let count = self.count_dependents(|job| find_condition(job, end).is_some()).await?;
+                let count =
+                    self.count_dependents(move |job| find_condition(job, end).is_some()).await?;
                 return Ok(count > limit);
             }
         }
@@ -161,19 +162,20 @@ impl Case<'_> {
     }
 
     /// Counts some of the objects of the same kind and owner, including the deleted one.
-    async fn count_dependents(&self, counts: impl Fn(&Value) -> bool) -> Result<u64, Error> {
+    async fn count_dependents(
+        &self,
+        counts: impl Fn(&Value) -> bool + Send + 'static,
+    ) -> Result<u64, Error> {
         let range = self.past.range_of_siblings(&self.deletion.change.id);
-        let mut count = 0;
-        for object in self.past.list(range, self.deletion.previous_revision()).await? {
+        let Owner { name, uid, .. } = self.reference.clone();
+        let is_counted = move |object: Value| {
             let controller = Owner::controller_of(&object);
-            let is_dependent = controller.is_some_and(|owner| {
-                owner.name == self.reference.name && owner.uid == self.reference.uid
-            });
-            if is_dependent && !is_deleting(&object) && counts(&object) {
-                count += 1;
-            }
-        }
-        Ok(count)
+            let is_dependent =
+                controller.is_some_and(|owner| owner.name == name && owner.uid == uid);
+            is_dependent && !is_deleting(&object) && counts(&object)
+        };
+        let counted = self.past.list(range, self.deletion.previous_revision(), is_counted).await?;
+        Ok(counted.into_iter().map(u64::from).sum())
     }
 }
 

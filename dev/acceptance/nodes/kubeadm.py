@@ -63,7 +63,8 @@ class KubeadmCluster:
             "kubernetesVersion": self._version,
             "imageRepository": images.KUBERNETES_REGISTRY,
             "controlPlaneEndpoint": f"{machine.address}:6443",
-            "networking": {"podSubnet": "192.0.2.0/24", "serviceSubnet": "203.0.113.0/24"},
+            # In a small range, a new Service would often get the address that an undo is about to restore.
+            "networking": {"podSubnet": "192.0.2.0/24", "serviceSubnet": "198.18.0.0/15"},
             "controllerManager": {"extraArgs": [NODE_ADDRESSES]},
             "dns": {"imageTag": "local"},
             "etcd": {"local": {"imageTag": f"{self.etcd_version}-0"}},

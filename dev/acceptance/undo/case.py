@@ -195,7 +195,7 @@ class Case:
         def list_nodes() -> bool:
             headers = {"Authorization": f"Bearer {read_token()}"}
             authority = "/etc/kubernetes/pki/ca.crt"
-            url = "https://203.0.113.1/api/v1/nodes"
+            url = "https://198.18.0.1/api/v1/nodes"
             expect(requests.get(url, headers=headers, verify=authority, timeout=5).status_code, 200)
             return True
 

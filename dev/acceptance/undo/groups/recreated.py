@@ -20,7 +20,7 @@ def case_delete_all(case: Case) -> None:
         case.undo(good)
         case.expect_pages("web", "good")
         expect(case.get("service/kubernetes")["metadata"].get("annotations"), {"example.com/owner": case.id})
-        case.run("kubectl", "--server=https://203.0.113.1", "get", "nodes")
+        case.run("kubectl", "--server=https://198.18.0.1", "get", "nodes")
     finally:
         case.kubectl("delete", "deployment/web", "service/web", "--ignore-not-found")
 

@@ -26,7 +26,7 @@ use crate::{ObjectId, Part, Release};
 /// The API server writes one object in a revision. Only commands of Remex, such as `revert`, write more.
 const OBJECTS_MAX: usize = 1000;
 /// Other deletions are searched this long before and after an entry.
-const SEARCHED_MS: u64 = 5 * 60 * 1000;
+const SEARCHED_MS: u64 = 60_000;
 
 /// Gives a goal the objects and the moment of an entry. Nothing after `newest` is read, so the result stays the same.
 pub(super) async fn complete(
@@ -84,7 +84,7 @@ pub(super) async fn complete(
     if new.is_none_or(|version| version.is_deleting)
         && let Some(time_ms) = changes.first().and_then(|change| change.time_ms)
     {
-        goal.deleted_together = Box::pin(find_series(call, &reader, revision, time_ms)).await?;
+        Box::pin(add_series(call, &reader, goal, revision, time_ms)).await?;
     }
     goal.selection.parts = objects.iter().map(Part::of_object).collect();
     check_selection(&goal.selection)
@@ -151,13 +151,14 @@ async fn read_changes(
     Ok(changes)
 }
 
-/// Returns the objects whose deletions form a series with the entry, each with the last revision at which it was intact.
-async fn find_series(
+/// Adds the objects whose deletions form a series with the entry.
+async fn add_series(
     call: &Call,
     reader: &Reader<'_>,
+    goal: &mut Goal,
     revision: Revision,
     time_ms: u64,
-) -> Result<BTreeMap<ObjectId, Revision>, Error> {
+) -> Result<(), Error> {
     let all = reader.selection_of_all(None);
     let range = history_range(&all);
     let at = |time_ms| Moment::Time(UNIX_EPOCH + Duration::from_millis(time_ms));
@@ -171,7 +172,6 @@ async fn find_series(
     let earlier = [first.unwrap_or(Revision(1)), revision];
     let later = [revision, last.unwrap_or(reader.at).clamp(revision, reader.at)];
 
-    let mut series = BTreeMap::new();
     for period in [later, earlier] {
         let mut deletions = reader
             .deletions(std::slice::from_ref(&all), period, |role| !role.follows_service())
@@ -184,10 +184,11 @@ async fn find_series(
                 break;
             }
             reached_ms = distance_ms;
-            series.insert(deletion.last.id, deletion.last.at);
+            goal.deleted_together.insert(deletion.last.id, deletion.last.at);
         }
+        goal.is_series_cut_short |= reached_ms + SAME_COMMAND_MS > SEARCHED_MS;
     }
-    Ok(series)
+    Ok(())
 }
 
 /// Who has changed an object of a release.

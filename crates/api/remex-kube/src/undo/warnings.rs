@@ -63,6 +63,7 @@ pub(super) enum Warning {
     ShortHistory(String),
     /// With a revision before all these deletions.
     DeletedTogether(Revision),
+    LongSeries,
     DeletedToo,
     /// With the name of the release.
     RestOfRelease(String),
@@ -121,6 +122,9 @@ impl Warning {
             }
             Self::Elsewhere => {
                 "belongs to these objects, but is in another namespace, and stays as it is"
+            }
+            Self::LongSeries => {
+                "belongs to a longer series of deletions than is named here; remex kube log -A --deleted lists them all"
             }
             Self::Volume => {
                 "no store can bring back the contents of a volume; check that the storage still exists"

@@ -50,6 +50,8 @@ pub(super) struct Goal {
     pub(super) reversed: BTreeMap<ObjectId, Span>,
     /// The objects that were deleted in the same moments as the entry, each with the last revision at which it was intact.
     pub(super) deleted_together: BTreeMap<ObjectId, Revision>,
+    /// Whether these deletions go on beyond the time that was searched.
+    pub(super) is_series_cut_short: bool,
     pub(super) options: Options,
 }
 
@@ -70,6 +72,7 @@ impl Goal {
             entry: None,
             reversed: BTreeMap::new(),
             deleted_together: BTreeMap::new(),
+            is_series_cut_short: false,
             options,
         }
     }

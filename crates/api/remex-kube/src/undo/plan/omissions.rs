@@ -34,7 +34,12 @@ impl Planner<'_> {
         }
         self.name_deleted_neighbors().await?;
         let together = &self.goal.deleted_together;
-        let Some(start) = together.values().min() else { return Ok(()) };
+        let Some((first, start)) = together.iter().min_by_key(|(_, intact_at)| **intact_at) else {
+            return Ok(());
+        };
+        if self.goal.is_series_cut_short {
+            self.warnings.add(Warning::LongSeries, first);
+        }
         for id in together.keys() {
             if !self.is_decided(id) && self.current.get_alive(id).await?.is_none() {
                 self.warnings.add(Warning::DeletedTogether(*start), id);

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use remex_model::{Consistency, Error, ErrorCode, HistoryPosition, ReadHistory, Revision};
+use remex_model::{
+    Consistency, Error, ErrorCode, HistoryPosition, PastChange, ReadHistory, Revision,
+};
 
 use super::{Budget, Reader, Source, before, unless};
 use crate::undo::facts::{Role, Version};
@@ -27,17 +29,31 @@ impl Reader<'_> {
         id: &ObjectId,
         at: Revision,
     ) -> Result<Option<Deletion>, Error> {
-        let key = self.registry.key(id);
-        let Some(change) = self.source.last_change(&key, at).await? else { return Ok(None) };
-        let is_gone = change.record.is_none();
-        let existed_at = if is_gone { before(change.revision) } else { at };
-        let stored = unless(ErrorCode::Compacted, self.read(id, existed_at).await)?.flatten();
-        let Some(stored) = stored.filter(|version| is_gone || version.is_deleting) else {
+        let Some(change) = self.source.last_change(&self.registry.key(id), at).await? else {
             return Ok(None);
         };
-        let last = self.skip_deletion(stored).await?;
-        let start = self.source.last_change(&key, at.min(Revision(last.at.get() + 1))).await?;
-        Ok(Some(Deletion { last, time_ms: start.and_then(|start| start.time_ms).unwrap_or(0) }))
+        self.find_start(id, &change).await
+    }
+
+    /// Returns the deletion to which a change belongs, unless the object is derived.
+    async fn find_start(
+        &self,
+        id: &ObjectId,
+        change: &PastChange,
+    ) -> Result<Option<Deletion>, Error> {
+        let is_gone = change.record.is_none();
+        let existed_at = if is_gone { before(change.revision) } else { change.revision };
+        let stored = unless(ErrorCode::Compacted, self.read(id, existed_at).await)?.flatten();
+        let is_deleted =
+            |version: &Version| (is_gone || version.is_deleting) && !version.is_derived();
+        let Some(mut last) = stored.filter(is_deleted) else { return Ok(None) };
+        let mut time_ms = change.time_ms;
+        if last.is_deleting {
+            last = self.skip_deletion(last).await?;
+            let start = change.revision.min(Revision(last.at.get() + 1));
+            time_ms = self.source.last_change(&change.key, start).await?.and_then(|it| it.time_ms);
+        }
+        Ok(Some(Deletion { last, time_ms: time_ms.unwrap_or(0) }))
     }
 
     /// Returns the deletions in a period that are not taken back at its end, as far as the caller may read them. It skips
@@ -71,16 +87,15 @@ impl Reader<'_> {
             while read.start.is_some() {
                 let page = call.history(read.clone(), Consistency::Stale).await?;
                 read.start = page.next;
-                let mut changed = Vec::from_iter(
-                    page.changes.iter().filter_map(|change| self.registry.parse(&change.key)),
-                );
-                changed.retain(|id| seen.insert(id.clone()));
-                for id in changed {
-                    budget.count_bytes(size_of::<ObjectId>() + id.name.len())?;
-                    let deletion = self.deletion_of(&id, last).await?;
-                    let Some(deletion) = deletion.filter(|it| !it.last.is_derived()) else {
+                // Only the newest change of a key counts, which comes first.
+                for change in page.changes.iter().filter(|change| seen.insert(change.key.clone())) {
+                    budget.count_bytes(size_of::<PastChange>() + change.key.as_bytes().len())?;
+                    let is_creation =
+                        change.record.as_ref().is_some_and(|record| record.version == 1);
+                    let Some(id) = self.registry.parse(&change.key).filter(|_| !is_creation) else {
                         continue;
                     };
+                    let Some(deletion) = self.find_start(&id, change).await? else { continue };
                     budget.count_object(&deletion.last)?;
                     deletions.push(deletion);
                 }

@@ -26,6 +26,7 @@ use crate::terminal::output::{self, Format, counted};
 /// Time limits without `--timeout`. The node pauses between its writes, so that the controllers can follow.
 const PREVIEW_TIMEOUT: Duration = Duration::from_secs(120);
 const WRITE_TIMEOUT: Duration = Duration::from_secs(600);
+const BUSY_PAUSE: Duration = Duration::from_secs(1);
 
 /// The garbage collector and GitOps tools get this time to work against the undo, even if no workload needs it.
 const REACTION_TIME: Duration = Duration::from_secs(5);
@@ -264,7 +265,18 @@ impl Run<'_> {
     ) -> Result<Result<Response, Error>, Failure> {
         let requester = Requester::open(self.globals)?;
         let _spinner = spinner(step.to_owned(), self.globals);
-        Ok(requester.send_within(&call(&self.body), timeout).await)
+        let started = Instant::now();
+        loop {
+            let sent = requester.send_within(&call(&self.body), timeout).await;
+            // A node runs only a few undos at a time, and each can take longer than the retries of the client.
+            let is_busy = sent.as_ref().is_err_and(|error| {
+                error.code == "overloaded" && error.outcome != Outcome::Unknown
+            });
+            if !is_busy || started.elapsed() >= self.globals.timeout.unwrap_or(timeout) {
+                return Ok(sent);
+            }
+            tokio::time::sleep(BUSY_PAUSE).await;
+        }
     }
 
     /// Gives a conflict its exit code, and a hint with the command that skips the conflicting objects.

@@ -66,7 +66,8 @@ def case_paused_deployment(case: Case) -> None:
     case.kubectl("rollout", "resume", "deployment/web")
     case.wait_for_pages("web", "bad")
     result = case.attempt_undo("deployment/web", f"--to={good}", "--wait=10s")
-    case.follow_advice(result)
+    expect_warning(result, "deployment/web does not replace its Pods")
+    case.kubectl("rollout", "resume", "deployment/web")
     case.expect_pages("web", "good")
 
 

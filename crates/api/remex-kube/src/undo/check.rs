@@ -99,9 +99,10 @@ pub(super) fn find_lost_field(
     let settings = |version: &Version| {
         let mut json = version.json();
         let Some(metadata) = json.get_mut("metadata") else { return json };
-        // Controllers keep their state in annotations, so these count only where the undo changes them.
-        let annotations = replaced.map(|_| &metadata["annotations"]);
-        *metadata = json!({"labels": metadata["labels"], "annotations": annotations});
+        // Controllers keep their state in annotations and finalizers, so these count only where the undo changes them.
+        let [annotations, finalizers] =
+            ["annotations", "finalizers"].map(|name| replaced.map(|_| &metadata[name]));
+        *metadata = json!({"labels": metadata["labels"], "annotations": annotations, "finalizers": finalizers});
         for path in BOOKKEEPING {
             if let Some(field) = path.iter().try_fold(&mut json, |value, step| value.get_mut(step))
             {

@@ -6,7 +6,7 @@
 //! - Helm writes a *record* before and after its objects. If the records do not show both ends, the undo is refused.
 //! - `kubectl delete -f` records nothing. So the deletions of the same moments are only named, unless an object needs them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, UNIX_EPOCH};
 
 use remex_model::{
@@ -14,13 +14,14 @@ use remex_model::{
 };
 use remex_ops::{Call, compute, history};
 
-use super::facts::Version;
+use super::facts::{Version, sibling};
 use super::plan::{Goal, Span};
 use super::read::deletions::SAME_COMMAND_MS;
 use super::read::{Reader, Source, before, unless};
 use super::{check_selection, history_range};
 use crate::changes::manager;
 use crate::journal::{Journal, Mark};
+use crate::names::RECORD_PREFIX;
 use crate::{ObjectId, Part, Release};
 
 /// The API server writes one object in a revision. Only commands of Remex, such as `revert`, write more.
@@ -63,15 +64,22 @@ pub(super) async fn complete(
     };
     let old = reader.read(first, goal.to).await?;
     let new = reader.read(first, revision).await?;
-    if let Some(release) = old.iter().chain(&new).find_map(|version| version.release.clone()) {
-        let is_named =
-            goal.requested.parts.iter().any(|part| part.name.is_some() && part.contains(first));
+    let is_named =
+        goal.requested.parts.iter().any(|part| part.name.is_some() && part.contains(first));
+    let release = old.iter().chain(&new).find_map(|version| version.release.clone());
+    if release.is_none()
+        && !is_named
+        && old.iter().chain(&new).any(|version| !version.is_readable())
+    {
+        Box::pin(refuse_during_helm(&mut reader, first, revision)).await?;
+    }
+    if let Some(release) = release {
         let author = Author::of(old.as_ref(), new.as_ref()).await?;
         match Box::pin(find_operation(&mut reader, &release, revision)).await? {
             Operation::Known { start, end } => {
                 goal.selection.release = Some(release);
                 goal.to = before(start);
-                goal.entry = end;
+                goal.entry = Some(end);
                 return Ok(());
             }
             _ if is_named || author == Author::Other => {}
@@ -124,8 +132,10 @@ async fn read_changes(
     revision: Revision,
 ) -> Result<Vec<PastChange>, Error> {
     let mut ranges = Vec::new();
-    for range in
-        Box::pin(reader.selection_of_all(None).ranges(call, &[reader.at, revision])).await?
+    for range in Box::pin(
+        reader.selection_of_all(None).ranges(call, &[before(revision).max(Revision(1)), revision]),
+    )
+    .await?
     {
         ranges.extend(reader.source.readable(range).await?);
     }
@@ -222,11 +232,7 @@ impl Author {
 
 /// Whether a command of Helm was running at a revision.
 enum Operation {
-    /// `end` is `None` for `helm uninstall`, after which the release has no later changes to keep.
-    Known {
-        start: Revision,
-        end: Option<Revision>,
-    },
+    Known { start: Revision, end: Revision },
     None,
     Unknown,
 }
@@ -250,11 +256,8 @@ async fn find_operation(
         let start = record.record.mod_revision;
         let end = find_next_change(reader, &record).await?;
         let status = record.labels["status"].as_str().unwrap_or_default();
-        let is_pending = status.starts_with("pending-");
-        if status == "uninstalling" {
-            return Ok(Operation::Known { start, end: None });
-        }
-        if is_pending && end.is_some() {
+        let is_pending = status.starts_with("pending-") || status == "uninstalling";
+        if is_pending && let Some(end) = end {
             refuse_later_operation(reader, release, &records).await?;
             return Ok(Operation::Known { start, end });
         }
@@ -265,6 +268,22 @@ async fn find_operation(
         }
     }
     Ok(operation)
+}
+
+/// An encrypted object can belong to any release in its namespace.
+async fn refuse_during_helm(
+    reader: &mut Reader<'_>,
+    id: &ObjectId,
+    revision: Revision,
+) -> Result<(), Error> {
+    let start = ObjectId { name: RECORD_PREFIX.to_owned(), ..sibling(id, "secrets") };
+    let records = unless(ErrorCode::Denied, reader.names_beginning_with(&start, revision).await)?;
+    for release in BTreeSet::from_iter(records.iter().flatten().filter_map(Release::of_record)) {
+        if !matches!(find_operation(reader, &release, revision).await?, Operation::None) {
+            return Err(unknown_extent(&release, id, revision));
+        }
+    }
+    Ok(())
 }
 
 /// Returns the revision that has replaced a version.
@@ -294,7 +313,8 @@ async fn refuse_later_operation(
         "cannot undo: Helm has changed the release {} again, as {later} shows",
         release.name
     );
-    Err(Error::new(ErrorCode::Conflict, detail).hint(hint_for_release(release)))
+    Err(Error::new(ErrorCode::Conflict, detail)
+        .hint("a new helm upgrade can correct the mistake and keep the later changes"))
 }
 
 fn unknown_extent(release: &Release, id: &ObjectId, revision: Revision) -> Error {
@@ -304,18 +324,12 @@ fn unknown_extent(release: &Release, id: &ObjectId, revision: Revision) -> Error
         release.name
     );
     let hint = format!(
-        "{}; or name {id} after the revision to undo only this object",
-        hint_for_release(release)
+        "to take back all changes of the release since a moment, replace the revision with -n {} --release {} --to MOMENT; \
+         to undo only this object, add {id}",
+        release.namespace.as_deref().unwrap_or_default(),
+        release.name
     );
     Error::new(ErrorCode::Conflict, detail).hint(hint)
-}
-
-fn hint_for_release(release: &Release) -> String {
-    let namespace = release.namespace.as_deref().unwrap_or_default();
-    format!(
-        "replace the revision with -n {namespace} --release {}, and add --to with a moment before the Helm command",
-        release.name
-    )
 }
 
 fn no_entry(detail: String) -> Error {

@@ -173,7 +173,7 @@ impl Undo {
         let planned = Box::pin(self.plan_changes(call)).await;
         planned.map_err(|error| match error.code {
             ErrorCode::Compacted => error.hint(
-                "choose a later moment, or take the objects from a backup with the option --from-backup",
+                "choose a later moment, or select the objects and take them from a backup with --from-backup and --only-deleted",
             ),
             _ => error,
         })

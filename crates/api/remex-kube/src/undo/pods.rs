@@ -11,8 +11,8 @@ use remex_model::{Error, ErrorCode, Revision};
 use remex_ops::{Call, compute};
 
 use super::facts::workload::{self, Pod, rolls_out};
-use super::facts::{Role, Version};
-use super::read::Source;
+use super::facts::{Role, Version, items};
+use super::read::{Source, unless};
 use super::warnings::{self, GUIDE};
 use super::{Action, Change};
 use crate::{ObjectId, Registry, Resource};
@@ -45,7 +45,6 @@ enum Cause {
     /// With the path of the field.
     ImmutableField(String),
     NoRollout,
-    Paused,
     /// A StatefulSet waits for its broken Pod forever, even if the template that has broken it is gone.
     BrokenPod,
 }
@@ -63,7 +62,6 @@ impl Cause {
                 format!("has the immutable field {field}, whose change does not reach running Pods")
             }
             Self::NoRollout => "does not replace its Pods when its template changes".to_owned(),
-            Self::Paused => "is paused".to_owned(),
             Self::BrokenPod => "does not replace a Pod that is not ready".to_owned(),
         }
     }
@@ -143,6 +141,8 @@ fn should_become_ready(version: &Version) -> bool {
 struct Running {
     pods: Vec<Pod>,
     workloads: Vec<Version>,
+    /// A terminating claim lasts only as long as its Pod.
+    are_claims_intact: bool,
 }
 
 impl Running {
@@ -162,7 +162,14 @@ impl Running {
             let all = source.decode_all(registry, range, at, |version| version).await?;
             workloads.extend(all.into_iter().filter(should_become_ready));
         }
-        Ok(Self { pods, workloads })
+        let range =
+            registry.range_of(&Resource::new("", "persistentvolumeclaims"), Some(namespace));
+        let intact = source
+            .decode_all(registry, range, at, |claim| claim.is_readable() && !claim.is_deleting)
+            .await;
+        let are_claims_intact =
+            unless(ErrorCode::Denied, intact)?.is_some_and(|all| !all.contains(&false));
+        Ok(Self { pods, workloads, are_claims_intact })
     }
 
     /// Finds the workloads that use a written object, and the Pods to restart. `changes` are those that write an object of this
@@ -223,9 +230,7 @@ impl Running {
             return Some((Cause::ImmutableField(field), pods));
         }
         if !TemplateChange::of(change)?.rolls_out {
-            let cause =
-                if change.role() == Role::Deployment { Cause::Paused } else { Cause::NoRollout };
-            return Some((cause, pods));
+            return Some((Cause::NoRollout, pods));
         }
         if change.role() != Role::StatefulSet {
             return None;
@@ -261,9 +266,8 @@ impl Running {
     /// A terminating namespace has refused the new Pods of these workloads, and their controllers do not try again.
     fn describe_late_start(&self) -> String {
         let names = Vec::from_iter(self.workloads.iter().map(|workload| workload.id.to_string()));
-        let command = rollout_command(
-            "restart",
-            self.workloads.iter().filter(|it| can_restart(it)).map(|it| &it.id),
+        let command = restart_command(
+            self.workloads.iter().filter(|it| self.can_restart(it)).map(|it| &it.id),
         );
         format!(
             "{}: lost Pods can start late, by five minutes or more, because the namespace has refused them; see {GUIDE}#pods-do-not-start{}",
@@ -277,13 +281,15 @@ impl Running {
     /// Returns the warning about the Pods that keep the bad value of the object `id`.
     fn describe_restart(&self, id: &ObjectId, cause: &Cause, pods: &[&Pod]) -> String {
         let find_workload = |pod: &&Pod| {
-            self.workloads.iter().find(|it| pod.belongs_to(it) && can_restart(it)).map(|it| &it.id)
+            self.workloads
+                .iter()
+                .find(|it| pod.belongs_to(it) && self.can_restart(it))
+                .map(|it| &it.id)
         };
         let command = match cause {
-            Cause::Paused => rollout_command("resume", [id]),
             Cause::ReadOnce => {
                 let workloads: Option<BTreeSet<_>> = pods.iter().map(find_workload).collect();
-                rollout_command("restart", workloads.unwrap_or_default())
+                restart_command(workloads.unwrap_or_default())
             }
             // Here, only the deletion of Pods helps, and the user must judge what that loses.
             Cause::ImmutableObject
@@ -301,6 +307,14 @@ impl Running {
             cause.text(),
             warnings::list(&names, NAMED_MAX)
         )
+    }
+
+    /// Returns whether `kubectl rollout restart` replaces the Pods of a workload, and no claim disappears with them.
+    fn can_restart(&self, workload: &Version) -> bool {
+        let json = workload.json();
+        let has_own_claims = items(&json["spec"]["template"]["spec"]["volumes"])
+            .any(|volume| volume["ephemeral"].is_object());
+        rolls_out(workload.role(), &json) && !has_own_claims && self.are_claims_intact
     }
 
     /// Returns the Pods that refer to an object.
@@ -367,21 +381,14 @@ fn find_immutable_field(change: &Change) -> Option<String> {
     Some(pointer.trim_start_matches('/').replace('/', "."))
 }
 
-fn can_restart(workload: &Version) -> bool {
-    rolls_out(workload.role(), &workload.json())
-}
-
-/// Returns a command of `kubectl rollout` for workloads of one namespace.
-fn rollout_command<'a>(
-    verb: &str,
-    workloads: impl IntoIterator<Item = &'a ObjectId>,
-) -> Option<String> {
+/// Returns the command that restarts workloads of one namespace.
+fn restart_command<'a>(workloads: impl IntoIterator<Item = &'a ObjectId>) -> Option<String> {
     let workloads = Vec::from_iter(workloads);
     let mut words = vec![workloads.first()?.namespace.clone()?];
     words.extend(workloads.iter().map(ToString::to_string));
     let is_usable =
         workloads.len() <= NAMED_MAX && words.iter().all(|word| is_safe_in_a_shell(word));
-    is_usable.then(|| format!("kubectl rollout {verb} -n {}", words.join(" ")))
+    is_usable.then(|| format!("kubectl rollout restart -n {}", words.join(" ")))
 }
 
 /// Returns whether a word can stand unquoted in a suggested command. Every valid name of a Pod or a namespace passes, but any

@@ -4,8 +4,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use remex_model::Revision;
-
 use super::facts::Role;
 use super::{Action, Change};
 use crate::{ObjectId, Registry};
@@ -58,11 +56,12 @@ pub(super) enum Warning {
     ChangedBeforeDeletion,
     DeletedEarlier,
     CreatedLater,
-    Elsewhere,
+    ChangesSchema,
+    /// With the deleted object.
+    UsesDeleted(String),
     /// With the resource.
     ShortHistory(String),
-    /// With a revision before all these deletions.
-    DeletedTogether(Revision),
+    DeletedTogether,
     LongSeries,
     DeletedToo,
     /// With the name of the release.
@@ -120,8 +119,8 @@ impl Warning {
             Self::CreatedLater => {
                 "was created after that moment and is deleted too, but returns only with a later moment"
             }
-            Self::Elsewhere => {
-                "belongs to these objects, but is in another namespace, and stays as it is"
+            Self::ChangesSchema => {
+                "if its earlier schema lacks a field, the API server drops that field from all its resources"
             }
             Self::LongSeries => {
                 "belongs to a longer series of deletions than is named here; remex kube log -A --deleted lists them all"
@@ -154,33 +153,32 @@ impl Warning {
                 "you may not read all objects, so other deleted parts of the application can stay unnoticed"
             }
             Self::NeedsReplace => {
-                "has newer items in a list, which kubectl apply may keep; kubectl replace removes them"
+                "has newer items in a list, which kubectl apply may keep, so check it afterward"
             }
             Self::NeedsRecreation => {
                 "differs in an immutable field, so the API server refuses its manifest while the object exists"
             }
             Self::NeedsServerSide => {
-                "is too large for the annotation of kubectl apply, so add --server-side"
+                "is too large for the annotation of kubectl apply, so it needs --server-side, or an undo without --manifests"
             }
             Self::NeedsSecondApply => {
                 "kubectl knows its resources only after it has created it, so apply the manifests twice"
             }
             Self::StillDeleting => {
-                "kubectl cannot cancel its deletion, so these manifests are incomplete; repeat the command when it has gone"
+                "kubectl cannot cancel its deletion, so these manifests are incomplete; an undo without --manifests cancels it"
             }
             Self::DeletedToo => {
-                "also deleted, and may belong to the restored objects; select it to bring it back"
+                "also deleted, and may belong to the restored objects; an undo of it with --only-deleted brings it back"
             }
             Self::ShortHistory(kind) => {
                 return format!(
                     "the history of {kind} is too short to show whether any of them belong to it"
                 );
             }
-            Self::DeletedTogether(start) => {
-                return format!(
-                    "also deleted in the same moments, perhaps by the same command, and not restored; to restore them, select them with --to {start} --only-deleted"
-                );
+            Self::DeletedTogether => {
+                "also deleted in the same moments, perhaps by the same command, and not restored; remex kube log -A --deleted has the revisions"
             }
+            Self::UsesDeleted(used) => return format!("still uses {used}, which the undo deletes"),
             Self::Lacks(missing) => return format!("needs {missing}, which does not come back"),
             Self::LostSettings(fields) => {
                 return format!(
@@ -189,9 +187,7 @@ impl Warning {
                 );
             }
             Self::RestOfRelease(name) => {
-                return format!(
-                    "also deleted, and part of the Helm release {name}; --release brings back all its parts"
-                );
+                return format!("also deleted, and part of the Helm release {name}");
             }
             Self::LeftOut(reason) => return format!("left out, because {reason}"),
         };
@@ -223,6 +219,7 @@ impl Warning {
         let version = change.version();
         let role = change.role();
         let mut warnings = match change.action() {
+            Action::Change if role == Role::Definition => vec![Self::ChangesSchema],
             Action::Change => vec![],
             Action::Delete if role.is_container() => vec![Self::DeletesContainer],
             Action::Delete if role == Role::Claim => vec![Self::DeletesClaim],

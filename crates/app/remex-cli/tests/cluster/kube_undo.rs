@@ -240,6 +240,11 @@ fn undo_is_one_row_of_the_log_and_fails_unless_it_is_complete() {
     for (options, code) in [("", 4), (" --except secret/c", 0), (" --skip-conflicts", 0)] {
         assert_eq!(remex(node, &format!("{undo}{options}")).code, Some(code), "{options}");
     }
+    let resumed = remex(node, &format!("{undo} --resume 7"));
+    assert!(
+        resumed.stdout.contains("restore secret/a") && resumed.stderr.contains("kube undo 8"),
+        "{resumed:?}"
+    );
     let log = node.get("/v1/kube/log?manager=undo&fold=true").unwrap().json().unwrap();
     let [row] = &log["items"].as_array().unwrap()[..] else { panic!("{log}") };
     assert_eq!([&row["revision"], &row["folded"]["count"]], [8, 1]);

@@ -14,7 +14,9 @@ pub(super) mod workload;
 
 use serde_json::Value;
 
-pub(super) use self::version::{BOOKKEEPING, Encoding, OWNERS, Outcome, Owner, Version};
+pub(super) use self::version::{
+    BOOKKEEPING, Encoding, MANAGED_FIELDS, OWNERS, Outcome, Owner, Version,
+};
 pub(super) use crate::role::{Role, containers, defined_resource, sibling};
 
 /// Returns the items of a JSON list. An absent list has none.

@@ -18,10 +18,11 @@ use crate::{Labels, Object, ObjectId, Release, Resource, State};
 pub(in crate::undo) const BOOKKEEPING: [&[&str]; 4] = [
     &["status"],
     &["metadata", "generation"],
-    &["metadata", "managedFields"],
+    MANAGED_FIELDS,
     &["metadata", "annotations", "deployment.kubernetes.io/revision"],
 ];
 
+pub(in crate::undo) const MANAGED_FIELDS: &[&str] = &["metadata", "managedFields"];
 pub(in crate::undo) const OWNERS: &[&str] = &["metadata", "ownerReferences"];
 
 /// Estimated memory of one label, owner, reference or similar fact, without its text.
@@ -219,6 +220,13 @@ impl Version {
     /// Returns whether Remex can decode the object. The API server may be able to read others too.
     pub(in crate::undo) fn is_readable(&self) -> bool {
         self.encoding == Encoding::Plain
+    }
+
+    /// Returns whether objects of this kind often own Secrets, whose references cannot be seen if they are encrypted.
+    pub(in crate::undo) fn may_own_secrets(&self) -> bool {
+        self.id.resource.is_custom()
+            || self.role().is_workload()
+            || self.role() == Role::ServiceAccount
     }
 
     pub(in crate::undo) fn has_owner(&self) -> bool {

@@ -13,7 +13,7 @@ use remex_model::Error;
 
 use super::{Planner, Sides};
 use crate::undo::Action;
-use crate::undo::facts::Role;
+use crate::undo::facts::{Role, Version};
 use crate::undo::read::survey::Survey;
 use crate::{ObjectId, Release};
 
@@ -102,13 +102,12 @@ impl Planner<'_> {
         Ok(())
     }
 
-    /// Restores what the garbage collector has deleted because of a restored owner.
-    pub(super) async fn add_dependents(
+    /// Returns the objects that this undo restores, and the selected ones that an earlier undo has restored.
+    pub(super) async fn returned(
         &mut self,
         selected: impl Iterator<Item = &ObjectId>,
-    ) -> Result<(), Error> {
+    ) -> Result<Vec<Arc<Version>>, Error> {
         let mut restored = self.restored();
-        // An earlier undo can have brought back an owner whose dependents are still missing, or missing again.
         for id in selected {
             if !self.is_excluded(id)
                 && let Sides { current: Some(current), earlier: Some(earlier) } =
@@ -119,6 +118,15 @@ impl Planner<'_> {
                 restored.push(current);
             }
         }
+        Ok(restored)
+    }
+
+    /// Restores what the garbage collector has deleted because of an owner that has returned.
+    pub(super) async fn add_dependents(
+        &mut self,
+        selected: impl Iterator<Item = &ObjectId>,
+    ) -> Result<(), Error> {
+        let restored = self.returned(selected).await?;
         if restored.is_empty() {
             return Ok(());
         }
@@ -138,9 +146,22 @@ impl Planner<'_> {
             if is_replaceable {
                 continue;
             }
-            let is_alive = self.current.get_alive(&sketch.id).await?.is_some();
+            let alive = self
+                .current
+                .get_alive(&sketch.id)
+                .await?
+                .filter(|it| it.identity == sketch.identity);
+            let is_alive = alive.is_some();
+            let has_only_other_owners = alive.is_some_and(|it| {
+                it.has_owner() && !it.owners.iter().any(|it| owners.contains_key(&it.identity))
+            });
             if !is_alive {
                 self.compare(&sketch.id, Some(format!("part of {owner}"))).await?;
+            } else if has_only_other_owners && !sketch.is_derived && !self.is_decided(&sketch.id) {
+                let reason = format!(
+                    "it has lost its owner {owner}, and would go with its other owners; undo it by its name"
+                );
+                self.leave_out_because(&sketch.id, reason);
             }
             if is_alive || self.changes.contains_key(&sketch.id) {
                 owners

@@ -27,15 +27,6 @@ impl Planner<'_> {
         if self.changes.contains_key(id) || self.is_excluded(id) {
             return Ok(());
         }
-        // The undo adds objects of the whole cluster, such as volumes, but never those of another namespace.
-        let namespace = &self.goal.requested.namespace;
-        let is_elsewhere =
-            namespace.is_some() && id.namespace.is_some() && *namespace != id.namespace;
-        let has_global_kind = self.goal.requested.parts.iter().any(|part| !part.is_namespaced);
-        if is_elsewhere && !has_global_kind {
-            self.warnings.add(Warning::Elsewhere, id);
-            return Ok(());
-        }
         let sides = match self.goal.entry {
             Some(entry) if reason.is_none() => self.revert_entry(id, entry).await?,
             // What the undo adds for the objects of an entry is deleted, so it has no later changes.
@@ -57,7 +48,17 @@ impl Planner<'_> {
             }
             (Some(current), Some(earlier)) => self.may_change(current, earlier).await?,
         };
-        if is_needed {
+        // The undo adds objects of the whole cluster, such as volumes, but never those of another namespace.
+        let namespace = &self.goal.requested.namespace;
+        let is_elsewhere =
+            namespace.is_some() && id.namespace.is_some() && *namespace != id.namespace;
+        let has_global_kind = self.goal.requested.parts.iter().any(|part| !part.is_namespaced);
+        if is_needed && is_elsewhere && !has_global_kind {
+            self.leave_out_because(
+                id,
+                "it is in another namespace, which needs an undo of its own",
+            );
+        } else if is_needed {
             self.add(id, reason, sides);
         }
         Ok(())
@@ -110,6 +111,13 @@ impl Planner<'_> {
         if current.has_content_of(earlier) {
             return Ok(false);
         }
+        if self.goal.options.restores_only
+            && !current.is_readable()
+            && self.may_be_deleting(id).await?
+        {
+            self.leave_out_because(id, "it is encrypted and may be in deletion; undo it by its name, without --only-deleted");
+            return Ok(false);
+        }
         // Kubernetes keeps a maintained object up to date, so the undo would write old addresses or certificates into it.
         if !current.is_deleting && (self.goal.options.restores_only || automatic::is_maintained(id))
         {
@@ -130,6 +138,14 @@ impl Planner<'_> {
             }
         }
         Ok(true)
+    }
+
+    /// Returns whether the user or a terminating namespace suggests that the change of an object is its `deletionTimestamp`.
+    async fn may_be_deleting(&mut self, id: &ObjectId) -> Result<bool, Error> {
+        let Some(name) = id.namespace.as_ref().filter(|_| !self.is_named(id)) else {
+            return Ok(true);
+        };
+        Ok(self.current.get(&ObjectId::namespace(name)).await?.is_some_and(|it| it.is_deleting))
     }
 
     /// Decides about an object whose name belongs to another object now.

@@ -11,9 +11,11 @@ use remex_ops::compute;
 use serde_json::Value;
 
 use super::{Planner, Sides};
-use crate::undo::Change;
-use crate::undo::facts::Role;
-use crate::{ObjectId, Resource};
+use crate::undo::facts::{Role, Version};
+use crate::undo::read::survey::Survey;
+use crate::undo::warnings::Warning;
+use crate::undo::{Action, Change};
+use crate::{ObjectId, Release, Resource};
 
 impl Planner<'_> {
     pub(super) async fn protect_data(&mut self) -> Result<(), Error> {
@@ -24,7 +26,8 @@ impl Planner<'_> {
                 self.add_released_claims(change).await?;
             }
         }
-        self.add_collected().await
+        self.add_collected().await?;
+        self.add_released_volumes().await
     }
 
     async fn find_danger(&mut self, change: &Change) -> Result<Option<&'static str>, Error> {
@@ -32,7 +35,7 @@ impl Planner<'_> {
         if change.ends_object() && change.role().holds_data() && !self.is_kind_requested(&change.id)
         {
             return Ok(Some(
-                "its deletion could destroy data, and you have not selected it by its kind or name; --except accepts this",
+                "its deletion could destroy data, and you have not selected it by its kind or name",
             ));
         }
         // Secrets and ConfigMaps rarely have finalizers, and the undo of a Helm upgrade must delete its record.
@@ -42,18 +45,90 @@ impl Planner<'_> {
                 "Remex cannot see the finalizers and the dependents of an encrypted object",
             ));
         }
-        if change.role() != Role::Volume || change.ends_object() || !version.is_erased_with_claim {
+        if change.action() == Action::Change
+            && !version.is_readable()
+            && self.has_replaced_neighbor(&change.id).await?
+        {
+            return Ok(Some(
+                "it is encrypted and may name an owner that was replaced since, for which the garbage collector would delete it",
+            ));
+        }
+        if change.role() == Role::Volume && !change.ends_object() {
+            return self.find_danger_to_volume(change).await;
+        }
+        Ok(None)
+    }
+
+    async fn find_danger_to_volume(
+        &mut self,
+        change: &Change,
+    ) -> Result<Option<&'static str>, Error> {
+        let wanted = change.version();
+        if let Some(current) = &change.current
+            && current.binding != wanted.binding
+            && self.is_bound(current).await?
+        {
+            return Ok(Some("another claim uses it now"));
+        }
+        if !wanted.is_erased_with_claim || wanted.binding.is_none() {
             return Ok(None);
         }
-        // The only reference of a volume is its claim.
-        let Some(reference) = version.references.first() else { return Ok(None) };
-        let claim = match self.changes.get(&reference.target) {
-            Some(planned) => planned.earlier.clone(),
-            None => self.current.get_alive(&reference.target).await?,
-        };
-        let is_released =
-            version.binding.is_some() && claim.is_none_or(|claim| claim.uid != version.binding);
-        Ok(is_released.then_some("it would have the reclaim policy Delete without its claim, so Kubernetes would erase it"))
+        // An existing volume stays `Released` for a while after its claim has returned, and a provisioner erases it in this state.
+        let claim = wanted.references.first().and_then(|claim| self.changes.get(&claim.target));
+        let returns_with_claim = change.action() == Action::Restore
+            && claim.is_some_and(|claim| claim.action() == Action::Restore);
+        let is_safe = returns_with_claim || self.is_bound(wanted).await?;
+        Ok((!is_safe).then_some("it would have the reclaim policy Delete without its claim, so Kubernetes would erase it"))
+    }
+
+    /// Returns whether the claim of a volume, which is its only reference, exists now.
+    async fn is_bound(&mut self, volume: &Version) -> Result<bool, Error> {
+        let Some(reference) = volume.references.first() else { return Ok(false) };
+        Ok(self
+            .current
+            .get_alive(&reference.target)
+            .await?
+            .is_some_and(|claim| claim.uid == volume.binding))
+    }
+
+    /// Returns whether a possible owner of an object has another UID than at the earlier moment.
+    async fn has_replaced_neighbor(&mut self, id: &ObjectId) -> Result<bool, Error> {
+        if Release::of_record(id).is_some() {
+            return Ok(false);
+        }
+        for sketch in &self.survey().await?.sketches {
+            if sketch.id.namespace == id.namespace
+                && !sketch.is_derived
+                && let Sides { current: Some(now), earlier: Some(then) } =
+                    self.read(&sketch.id).await?
+                && now.uid != then.uid
+                && then.may_own_secrets()
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// A volume with the reclaim policy `Delete` follows its claim.
+    async fn add_released_volumes(&mut self) -> Result<(), Error> {
+        let deleted = self
+            .changes
+            .values()
+            .filter(|change| change.role() == Role::Claim && change.ends_object());
+        for claim in Vec::from_iter(deleted.filter_map(|change| change.current.clone())) {
+            for id in claim.attachments() {
+                if self
+                    .current
+                    .get(&id)
+                    .await?
+                    .is_some_and(|volume| volume.is_erased_with_claim || !volume.is_readable())
+                {
+                    self.add_consequence(&claim.id, &id).await?;
+                }
+            }
+        }
+        Ok(())
     }
 
     /// A StatefulSet can have a policy that deletes the claims of the replicas that it loses.
@@ -85,14 +160,8 @@ impl Planner<'_> {
             return Ok(());
         }
         let neighbors = self.neighbors().await?;
-        if neighbors.is_partly_denied || !neighbors.compacted.is_empty() {
-            for id in causes.values().filter(|id| id.resource.is_custom()) {
-                self.leave_out_because(
-                    id,
-                    "not all objects are readable that Kubernetes might delete with it",
-                );
-            }
-        }
+        self.keep_owners_of_unseen(&neighbors);
+        self.name_remaining_users(&neighbors);
         for sketch in neighbors.dependents(causes.keys().cloned().collect()) {
             let all_causes: Option<Vec<&ObjectId>> =
                 sketch.owners.iter().map(|owner| causes.get(owner)).collect();
@@ -104,12 +173,63 @@ impl Planner<'_> {
             }) {
                 continue;
             }
-            if !sketch.is_derived {
+            // An owner has only adopted what is older than itself.
+            let created = self.current.get(&cause).await?.map(|owner| owner.record.create_revision);
+            if Some(sketch.created) < created && !self.changes.contains_key(&sketch.id) {
+                self.leave_out_because(
+                    &cause,
+                    format!("Kubernetes would then delete the older {}", sketch.id),
+                );
+            } else if !sketch.is_derived {
                 self.add_consequence(&cause, &sketch.id).await?;
             }
             causes.extend(sketch.identity.clone().map(|identity| (identity, cause)));
         }
         Ok(())
+    }
+
+    /// Leaves out the deletion of a custom resource, which usually has dependents, if these cannot all be seen.
+    fn keep_owners_of_unseen(&mut self, neighbors: &Survey) {
+        let mut encrypted = Vec::from_iter(&neighbors.sketches);
+        encrypted.retain(|it| {
+            !it.is_readable && it.release.is_none() && !self.changes.contains_key(&it.id)
+        });
+        let deleted = self
+            .changes
+            .values()
+            .filter(|change| change.id.resource.is_custom() && change.ends_object());
+        for owner in Vec::from_iter(deleted.filter_map(|change| change.current.clone())) {
+            let mut newer = encrypted.iter().filter(|it| it.created > owner.record.create_revision);
+            if let Some(object) = newer
+                .find(|it| owner.id.namespace.is_none() || it.id.namespace == owner.id.namespace)
+            {
+                self.leave_out_because(
+                    &owner.id,
+                    format!("Kubernetes might delete the encrypted {} with it", object.id),
+                );
+            } else if neighbors.is_partly_denied || !neighbors.compacted.is_empty() {
+                self.leave_out_because(
+                    &owner.id,
+                    "Kubernetes might delete objects with it that you cannot read",
+                );
+            }
+        }
+    }
+
+    fn name_remaining_users(&mut self, neighbors: &Survey) {
+        let workloads = neighbors
+            .sketches
+            .iter()
+            .filter(|it| Role::of(&it.id.resource).is_workload() && !it.is_derived);
+        for user in workloads.filter(|it| !self.changes.contains_key(&it.id)) {
+            for used in user
+                .references
+                .iter()
+                .filter(|id| self.changes.get(id).is_some_and(Change::ends_object))
+            {
+                self.warnings.add(Warning::UsesDeleted(used.to_string()), &user.id);
+            }
+        }
     }
 
     /// Lists the deletion of an object that Kubernetes would delete because of the row `cause`, or leaves that row out.
@@ -118,6 +238,7 @@ impl Planner<'_> {
         let is_protected = current.role().holds_data() && !self.is_kind_requested(id);
         // What a person has added since an undo is no part of its way back.
         let is_new_work = !self.goal.reversed.is_empty()
+            && !current.role().holds_data()
             && current.controller().is_none()
             && !self.changes.contains_key(id);
         if is_protected || is_new_work || self.is_excluded(id) {

@@ -165,7 +165,7 @@ impl<'a> Planner<'a> {
             Box::pin(self.build(&selected.objects)).await?;
             if self.left_out.len() == left_out_before {
                 Box::pin(self.update_statuses()).await?;
-                Box::pin(self.name_other_parts(&selected.unknown)).await?;
+                Box::pin(self.name_other_parts(&selected)).await?;
                 let vanished = Box::pin(self.name_lost_changes()).await?;
                 Box::pin(self.add_doomed()).await?;
                 Box::pin(self.assign_uids(&vanished)).await?;
@@ -268,7 +268,7 @@ impl<'a> Planner<'a> {
             );
             let id = ObjectId { resource, namespace: None, name: "*".to_owned() };
             if !is_replaceable && !self.goal.selection.excepts(&id) {
-                self.leave_out_because(&id, "the history of this kind does not go back so far; use --from-backup, or accept it with --except");
+                self.leave_out_because(&id, "the history of this kind does not go back so far");
             }
         }
     }

@@ -13,11 +13,11 @@ use std::sync::Arc;
 
 use remex_model::Error;
 
-use super::{Planner, Sides};
+use super::{LeftOut, Obstacle, Planner, Sides};
 use crate::ObjectId;
+use crate::undo::Change;
 use crate::undo::facts::{Role, Version, containers};
 use crate::undo::warnings::Warning;
-use crate::undo::{Action, Change};
 
 /// The state of an object that another one needs.
 enum Need {
@@ -48,6 +48,16 @@ impl Planner<'_> {
             self.add_containers(&earlier).await?;
             if earlier.role() == Role::Claim {
                 self.add_attachments(&earlier).await?;
+            }
+            // A StatefulSet that was scaled down and up again has no change either, but may have lost its claims.
+            if earlier.role() == Role::StatefulSet {
+                for used in self.earlier.used_by(&earlier).await? {
+                    if Role::of(&used.resource) == Role::Claim
+                        && let Some(claim) = self.current.get_alive(&used).await?
+                    {
+                        self.check_claim(&claim, &earlier).await?;
+                    }
+                }
             }
         }
         Ok(())
@@ -115,6 +125,13 @@ impl Planner<'_> {
     async fn add_attachments(&mut self, version: &Version) -> Result<(), Error> {
         for id in version.attachments() {
             let need = self.require(&id, version).await?;
+            // While the Service had a selector, a controller has overwritten its hand-written Endpoints.
+            let current = self.current.get(&version.id).await?;
+            if Role::of(&id.resource) == Role::Endpoints
+                && current.is_some_and(|it| it.selector.is_some())
+            {
+                self.compare(&id, Some(format!("needed by {}", version.id))).await?;
+            }
             if let Some(change) = self.changes.get_mut(&id) {
                 change.holder = Some(version.id.clone());
             }
@@ -206,8 +223,9 @@ impl Planner<'_> {
 
     /// Restores the claims, configuration and accounts that the Pods of an object use.
     async fn add_used(&mut self, version: &Version) -> Result<(), Error> {
-        let Some(change) = self.changes.get(&version.id) else { return Ok(()) };
-        let is_restored = change.action() == Action::Restore;
+        if !self.changes.contains_key(&version.id) {
+            return Ok(());
+        }
         // An old ReplicaSet or a finished Job starts no Pod, and the owner of any other derived object has the same needs.
         let starts_no_pods =
             version.outcome.is_some() || (version.is_derived() && version.role() != Role::Pod);
@@ -227,16 +245,14 @@ impl Planner<'_> {
                     self.leave_out_without(version, &id)
                 }
                 Need::Excluded => self.warnings.add(Warning::Lacks(id.to_string()), &version.id),
-                Need::Exists(claim) if is_claim && is_restored => {
-                    self.check_claim(&claim, version).await?
-                }
+                Need::Exists(claim) if is_claim => self.check_claim(&claim, version).await?,
                 Need::Exists(_) | Need::Absent => {}
             }
         }
         Ok(())
     }
 
-    /// A restored workload would start on a newer claim with the same name, which does not have its data.
+    /// A workload would run on a newer claim with the same name, which does not have its data.
     async fn check_claim(&mut self, claim: &Version, user: &Version) -> Result<(), Error> {
         let earlier = self.earlier.get_at(&claim.id, user.at).await?;
         if earlier.is_none_or(|earlier| earlier.is_same_object(claim)) {
@@ -246,7 +262,13 @@ impl Planner<'_> {
         if !self.is_excluded(&claim.id) {
             let reason =
                 format!("the name of {} has been taken by a newer object", claim.id.describe());
-            self.leave_out_conflict(&claim.id, reason);
+            // If the undo writes the workload, the user must decide whether it may start without its data.
+            let obstacle = if self.changes.contains_key(&user.id) {
+                Obstacle::Conflict
+            } else {
+                Obstacle::Replaced
+            };
+            self.leave_out(LeftOut::new(&claim.id, reason, obstacle));
         }
         Ok(())
     }

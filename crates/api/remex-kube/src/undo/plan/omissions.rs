@@ -5,22 +5,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use remex_model::Error;
 
 use super::Planner;
-use crate::ObjectId;
+use super::select::Selected;
 use crate::undo::facts::{Role, Version, containers};
 use crate::undo::read::Source;
 use crate::undo::read::deletions::SAME_COMMAND_MS;
 use crate::undo::read::survey::Sketch;
 use crate::undo::warnings::Warning;
+use crate::{ObjectId, Release};
 
-const MAY_BELONG: &str = "Remex cannot see whether an encrypted object belongs to the others; undo it by its name, or accept this with --except";
+const MAY_BELONG: &str = "Remex cannot see whether an encrypted object belongs to the others";
 
 impl Planner<'_> {
-    /// Names the deleted objects near the restored ones. `unknown` are the encrypted objects that might be selected.
-    pub(super) async fn name_other_parts(
-        &mut self,
-        unknown: &BTreeSet<ObjectId>,
-    ) -> Result<(), Error> {
-        for id in unknown {
+    /// Names the deleted objects near the restored ones, and the encrypted objects that might be selected.
+    pub(super) async fn name_other_parts(&mut self, selected: &Selected) -> Result<(), Error> {
+        for id in &selected.unknown {
             let sides = self.read(id).await?;
             let differs = match sides.current.zip(sides.earlier) {
                 Some((now, then)) => !now.has_content_of(&then),
@@ -32,24 +30,33 @@ impl Planner<'_> {
                 self.leave_out_because(id, MAY_BELONG);
             }
         }
-        self.name_deleted_neighbors().await?;
+        self.name_deleted_neighbors(selected).await?;
         let together = &self.goal.deleted_together;
-        let Some((first, start)) = together.iter().min_by_key(|(_, intact_at)| **intact_at) else {
+        let Some((first, _)) = together.iter().min_by_key(|(_, intact_at)| **intact_at) else {
             return Ok(());
         };
         if self.goal.is_series_cut_short {
             self.warnings.add(Warning::LongSeries, first);
         }
-        for id in together.keys() {
+        let namespace = &self.goal.requested.namespace;
+        for id in together.keys().filter(|id| {
+            namespace.is_none() || id.namespace.is_none() || id.namespace == *namespace
+        }) {
             if !self.is_decided(id) && self.current.get_alive(id).await?.is_none() {
-                self.warnings.add(Warning::DeletedTogether(*start), id);
+                self.warnings.add(Warning::DeletedTogether, id);
             }
         }
         Ok(())
     }
 
-    async fn name_deleted_neighbors(&mut self) -> Result<(), Error> {
-        let restored = self.restored();
+    async fn name_deleted_neighbors(&mut self, selected: &Selected) -> Result<(), Error> {
+        let mut restored = self.returned(selected.objects.keys()).await?;
+        // An operator may have deleted objects because of the change of its resource.
+        let of_operators = self
+            .changes
+            .values()
+            .filter(|change| change.id.resource.is_custom() && change.current.is_some());
+        restored.extend(of_operators.filter_map(|change| change.earlier.clone()));
         let Some(first) = restored.first() else { return Ok(()) };
         let survey = self.survey().await?;
         if survey.is_partly_denied {
@@ -76,8 +83,7 @@ impl Planner<'_> {
             // A ClusterRoleBinding, for example, is useless without its role.
             near.extend(&sketch.references);
         }
-        // An operator keeps the passwords of its resources in Secrets, which these resources own.
-        let has_operator = restored.iter().any(|version| version.id.resource.is_custom());
+        let may_own_secrets = restored.iter().any(|version| version.may_own_secrets());
         for sketch in
             survey.sketches.iter().filter(|sketch| near.contains(&sketch.id) && !sketch.is_derived)
         {
@@ -89,7 +95,7 @@ impl Planner<'_> {
                 Some(release) => {
                     self.warnings.add(Warning::RestOfRelease(release.name.clone()), id)
                 }
-                None if !sketch.is_readable && has_operator => {
+                None if !sketch.is_readable && may_own_secrets => {
                     self.leave_out_because(id, MAY_BELONG)
                 }
                 None if self.goal.deleted_together.contains_key(id) => {}
@@ -99,7 +105,7 @@ impl Planner<'_> {
         Ok(())
     }
 
-    fn is_decided(&self, id: &ObjectId) -> bool {
+    pub(super) fn is_decided(&self, id: &ObjectId) -> bool {
         self.changes.contains_key(id) || self.is_excluded(id)
     }
 
@@ -147,7 +153,8 @@ impl Planner<'_> {
         let mut revisions = BTreeMap::new();
         let mut times = Vec::new();
         for version in self.restored() {
-            if self.is_replaceable(&version).await? {
+            // Helm marks its record before it deletes it.
+            if self.is_replaceable(&version).await? || Release::of_record(&version.id).is_some() {
                 continue;
             }
             let Some(deletion) = self.current.deletion_of(&version.id, self.current.at).await?

@@ -10,10 +10,13 @@ use remex_ops::compute;
 
 use super::{Planner, Sides};
 use crate::ObjectId;
-use crate::object::{Draft, LAST_APPLIED};
+use crate::object::{Draft, LAST_APPLIED, Tree};
 use crate::undo::check::find_lost_field;
-use crate::undo::facts::{BOOKKEEPING, Role, Version};
+use crate::undo::facts::{BOOKKEEPING, MANAGED_FIELDS, Role, Version};
 use crate::undo::warnings::Warning;
+
+/// More managers than a real object has.
+const MANAGERS_MAX: usize = 256;
 
 impl Planner<'_> {
     /// Returns the current version and the one to write. `None` if the object must stay as it is.
@@ -32,7 +35,7 @@ impl Planner<'_> {
         let after = self.read_after(id, entry).await?;
         match (before, after) {
             (None, None) => Ok(None),
-            (_, Some(_)) if self.goal.options.restores_only => Ok(None),
+            (_, Some(after)) if self.goal.options.restores_only && after.is_readable() => Ok(None),
             (Some(before), None) => Ok(revert_deletion(current, before)),
             (None, Some(after)) => self.revert_creation(current, after).await,
             (Some(before), Some(after)) if before.has_content_of(&after) => Ok(None),
@@ -144,6 +147,7 @@ fn revert_fields(
     if !reverted.has_encoding_of(&after) || !reverted.has_encoding_of(&before) {
         return Err(unknown_field());
     }
+    revert_managers(&mut reverted, &after, &before);
     // Every later change touches these fields too, which is no conflict. They keep their current values.
     let last_applied = ["metadata", "annotations", LAST_APPLIED];
     for path in BOOKKEEPING.into_iter().chain([&last_applied[..]]) {
@@ -151,4 +155,27 @@ fn revert_fields(
     }
     reverted.revert(&after, &before)?;
     Ok(Arc::new(current.with_bytes(reverted.to_bytes())))
+}
+
+/// Gives the fields back to their earlier managers, whose next server-side apply would otherwise be a conflict. The entry of a
+/// manager that has written again stays as it is.
+fn revert_managers(current: &mut Draft<'_>, after: &Draft<'_>, before: &Draft<'_>) {
+    let [mut entries, after, before] =
+        [&*current, after, before].map(|draft| draft.items(MANAGED_FIELDS));
+    // The search below is quadratic.
+    if [&entries, &after, &before].iter().any(|list| list.len() > MANAGERS_MAX) {
+        return;
+    }
+    entries.retain(|entry| before.contains(entry) || !after.contains(entry));
+    for entry in before.into_iter().filter(|entry| !after.contains(entry)) {
+        let is_same_manager = |other: &Tree| {
+            ["manager", "operation", "subresource"]
+                .iter()
+                .all(|name| other.get(&[name]) == entry.get(&[name]))
+        };
+        if !entries.iter().any(is_same_manager) {
+            entries.push(entry);
+        }
+    }
+    current.set(MANAGED_FIELDS, (!entries.is_empty()).then_some(Tree::List(entries)));
 }

@@ -174,7 +174,15 @@ impl Planner<'_> {
         if selection.parts.is_empty() && selection.namespace.is_some() {
             return Ok(());
         }
-        let mut containers = Vec::from_iter(selected.objects.keys().cloned());
+        let mut containers = BTreeSet::from_iter(selected.objects.keys().cloned());
+        // The exception of a container that was created again does not except its contents.
+        containers.extend(
+            selection
+                .parts
+                .iter()
+                .filter_map(|part| part.object())
+                .filter(|id| selection.excepts(id)),
+        );
         containers.retain(|id| Role::of(&id.resource).is_container());
         for container in containers {
             let contents = self.find_contents(&container).await?;
@@ -190,7 +198,8 @@ impl Planner<'_> {
     async fn find_contents(&mut self, container: &ObjectId) -> Result<Vec<Arc<Version>>, Error> {
         let earlier = self.earlier.get(container).await?;
         // Such a container is not deleted, so its contents stay too.
-        if earlier.is_none() && !self.is_kind_requested(container) {
+        if earlier.is_none() && (!self.is_kind_requested(container) || self.is_excluded(container))
+        {
             return Ok(Vec::new());
         }
         let (Some(earlier), Some(current)) = (&earlier, self.current.get_alive(container).await?)
@@ -215,7 +224,12 @@ impl Planner<'_> {
         let mut missing = Vec::new();
         if was_deleted {
             for version in self.earlier.contents(container).await? {
-                if self.current.get_alive(&version.id).await?.is_none() {
+                if self
+                    .current
+                    .get_alive(&version.id)
+                    .await?
+                    .is_none_or(|it| !it.is_same_object(&version))
+                {
                     missing.push(version);
                 }
             }

@@ -13,11 +13,9 @@ use super::Planner;
 use crate::ObjectId;
 use crate::object::Tree;
 use crate::undo::facts::uid::Identity;
-use crate::undo::facts::{OWNERS, Role, Version};
+use crate::undo::facts::{MANAGED_FIELDS, OWNERS, Role, Version};
 use crate::undo::warnings::Warning;
 use crate::undo::{Action, Change};
-
-const MANAGED_FIELDS: &[&str] = &["metadata", "managedFields"];
 
 /// Maps stored UIDs to those that replace them. `None` removes the reference to an owner.
 type Replacements = BTreeMap<String, Option<String>>;

@@ -184,7 +184,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Returns the objects of the same resource and namespace whose names begin with the name of `start`.
-    async fn names_beginning_with(
+    pub(in crate::undo) async fn names_beginning_with(
         &mut self,
         start: &ObjectId,
         at: Revision,

@@ -24,6 +24,7 @@ const REFERENCE_BYTES: usize = 128;
 pub(in crate::undo) struct Sketch {
     pub(in crate::undo) id: ObjectId,
     pub(in crate::undo) identity: Option<Identity>,
+    pub(in crate::undo) created: Revision,
     pub(in crate::undo) is_readable: bool,
     /// Whether a built-in controller makes it from its owner.
     pub(in crate::undo) is_derived: bool,
@@ -145,6 +146,7 @@ impl Survey {
                     is_derived: version.is_derived(),
                     owners: version.owners.into_iter().map(|owner| owner.identity).collect(),
                     references: version.references.into_iter().map(|it| it.target).collect(),
+                    created: version.record.create_revision,
                     id: version.id,
                     identity: version.identity,
                     release: version.release,

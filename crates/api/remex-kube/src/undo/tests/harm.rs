@@ -293,6 +293,19 @@ async fn pods_that_would_keep_the_bad_value_are_named() {
 }
 
 #[tokio::test]
+async fn restart_is_not_suggested_while_a_pod_holds_a_terminating_claim() {
+    let store = Store::new().await;
+    store.put(WEB, workload("web", "web", json!({}))).await;
+    let to = store.put("configmaps/shop/a", object("a", json!("good"))).await;
+    store.put("configmaps/shop/a", object("a", json!("bad"))).await;
+    let variables = json!({"containers": [{"envFrom": [{"configMapRef": {"name": "a"}}]}]});
+    store.put("pods/shop/a", running_pod("a", "web", variables)).await;
+    store.put(CLAIM, deleting("claim")).await;
+    let plan = store.plan("cm/a", to).await.unwrap();
+    assert!(warns(&plan, "pod/a") && !warns(&plan, "kubectl"), "{:?}", plan.warnings);
+}
+
+#[tokio::test]
 async fn claim_that_has_grown_stays() {
     let store = Store::new().await;
     let claim = |size| {

@@ -7,7 +7,7 @@ use super::*;
 const FLAGS: &str = "configmaps/shop/flags";
 const PASSWORD: &str = "secrets/shop/db";
 
-fn kinds(list: &str) -> Selector {
+pub(super) fn kinds(list: &str) -> Selector {
     Selector { kind: Some(list.to_owned()), ..Selector::default() }
 }
 
@@ -25,7 +25,7 @@ fn written_by(object: Value, manager: &str) -> Value {
 
 impl Store {
     /// Returns the row of the undo in the log.
-    async fn run(&self, undo: Undo) -> u64 {
+    pub(super) async fn run(&self, undo: Undo) -> u64 {
         let plan = undo.plan(&self.call).await.unwrap();
         let writer = Writer::prepare(&self.call, &plan).await.unwrap();
         writer.write().await.unwrap().entry.unwrap().get()

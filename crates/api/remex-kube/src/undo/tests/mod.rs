@@ -3,6 +3,7 @@
 mod harm;
 mod list;
 mod selection;
+mod side_effects;
 
 use remex_model::{Caller, Get, ReadOptions, Write};
 use remex_testkit::embedded::Cluster;

@@ -2,7 +2,7 @@
 
 use super::*;
 
-const RECORD: &str = "secrets/shop/sh.helm.release.v1.web.v1";
+pub(super) const RECORD: &str = "secrets/shop/sh.helm.release.v1.web.v1";
 
 pub(super) fn of_release(uid: &str) -> Value {
     let annotations =

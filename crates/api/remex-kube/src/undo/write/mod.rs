@@ -113,7 +113,10 @@ impl<'a> Writer<'a> {
         let written = self.store.writes.min(total);
         let detail =
             format!("the undo stopped after {written} of {total} objects: {}", error.detail);
-        let hint = format!("to complete it, repeat the undo to revision {}", self.plan.to);
+        let hint = format!(
+            "to complete it, repeat the undo to revision {} with the list of revision {}",
+            self.plan.to, self.plan.revision
+        );
         Error { detail, ..error }.effect_unknown().hint(hint)
     }
 

@@ -38,10 +38,10 @@ Output formats: value (default), json (the object of the API).
 
 Examples:
   remex kube undo 4712
-  remex kube undo -n shop --to 10m --only-deleted
+  remex kube undo -n shop --to 4711 --only-deleted
   remex kube undo -n shop --release web --to 14:05 --except secrets
   remex kube undo deploy,cm -l app=web -n shop --to 4711 --manifests | kubectl apply -f -
-  remex kube undo secrets -n shop --from-backup monday.snapshot")]
+  remex kube undo secrets -n shop --from-backup monday.snapshot --only-deleted")]
 pub(in crate::commands::kube) struct Undo {
     /// A revision of the log, or kinds or objects such as cm,secrets or deployment/web [default: the whole namespace]
     #[arg(value_name = "REVISION|KIND[/NAME]")]
@@ -80,6 +80,9 @@ pub(in crate::commands::kube) struct Undo {
     /// How long to wait for the workloads afterward; 0 checks the objects at once [default: 90s, if the cluster has Nodes]
     #[arg(long, value_name = "TIME", value_parser = units::duration)]
     pub(super) wait: Option<Duration>,
+    /// Complete an interrupted undo, whose list was made at this revision
+    #[arg(long, value_name = "R", conflicts_with = "manifests")]
+    resume: Option<u64>,
     /// Only show the objects
     #[arg(long)]
     pub(super) dry_run: bool,
@@ -107,7 +110,7 @@ impl Arguments {
                 return Err(Failure::usage(format!(
                     "revision {entry} already determines the moment"
                 ))
-                .hint("name only one revision, or select objects and add --to"));
+                .hint("name only one revision, or replace it with objects and a moment"));
             }
         } else if !selects_objects && objects.namespace.is_none() {
             return Err(Failure::usage(
@@ -140,6 +143,7 @@ impl Arguments {
             "etcd_prefix": objects.etcd_prefix,
             "to": options.to.map(|to| to.to_string()),
             "entry": entry,
+            "if_revision": options.resume,
             "keep_deleting": options.keep_deleting,
             "only_deleted": options.only_deleted,
             "skip_conflicts": options.skip_conflicts,
@@ -189,18 +193,6 @@ impl Arguments {
             (Some(entry), _) => format!("the state before revision {entry}"),
             (None, Some(_)) => format!("revision {to} of the backup"),
             (None, None) => format!("revision {to}"),
-        }
-    }
-
-    /// Returns the hint for a conflict that concerns all objects of the undo.
-    pub(super) fn advice_for_conflict(&self) -> &'static str {
-        match self.entry {
-            Some(_) => {
-                "take back the later change first, or select the object and add --to; remex kube log lists the changes"
-            }
-            None => {
-                "the newer object stays; see docs/how-to/undo-in-kubernetes.md#a-name-or-an-address-is-taken"
-            }
         }
     }
 

@@ -75,7 +75,7 @@ impl Run<'_> {
                 Exit::CheckFailed,
                 "the manifests do not undo all objects; the warnings name the others",
             )
-            .hint("leave these objects out with --except, or undo without --manifests"));
+            .hint("see docs/how-to/undo-in-kubernetes.md#undo-through-kubectl"));
         }
         Ok(())
     }
@@ -109,8 +109,8 @@ impl Run<'_> {
         }
         if will_ask {
             output::require_terminal(&format!("return {what}"), "undo the changes")?;
-            output::confirm(&format!("Return {what}? [y/N] "), &["y", "yes"], "nothing was undone")
-                .await?;
+            let question = format!("Return {what}{}? [y/N] ", preview.describe_deletions());
+            output::confirm(&question, &["y", "yes"], "nothing was undone").await?;
         }
         let response = self.write(&preview, &what).await?;
         self.report_result(&response, &preview, &state).await
@@ -131,7 +131,7 @@ impl Run<'_> {
         };
         if others.json::<Value>()?["count"] == 0 {
             let failure = Failure { exit: Exit::ConditionFailed, ..Failure::from(refusal) };
-            return Err(failure.hint(self.arguments.advice_for_conflict()));
+            return Err(failure.hint("the newer state stays; see docs/how-to/undo-in-kubernetes.md#something-newer-is-in-the-way"));
         }
         let writes = !self.arguments.options.dry_run && !self.arguments.options.manifests;
         let will_ask = io::stdin().is_terminal() && !self.globals.yes && writes;
@@ -149,11 +149,19 @@ impl Run<'_> {
         self.body["dry_run"] = false.into();
         let sent = self.send(Call::kube_undo, &format!("returning {what}"), WRITE_TIMEOUT).await?;
         let skips_conflicts = self.body["skip_conflicts"] == true;
-        let again = self.globals.suggest(&self.arguments.repeat(Some(preview.to), skips_conflicts));
+        let again = self.arguments.repeat(Some(preview.to), skips_conflicts);
+        let resumed = self.globals.suggest(&format!("{again} --resume {}", preview.revision));
+        let again = self.globals.suggest(&again);
         sent.map_err(|error| {
             if error.outcome == Outcome::Unknown {
+                // If an object has changed, the same list would stop at it again.
+                let command = if error.is_condition_failed() || is_conflict(&error) {
+                    again
+                } else {
+                    resumed
+                };
                 Failure { exit: Exit::Unknown, ..Failure::from(error) }
-                    .hint(format!("to complete the undo: {again}"))
+                    .hint(format!("to complete the undo: {command}"))
             } else if error.is_condition_failed() {
                 Failure::from(error).hint(format!("to see the new changes: {again}"))
             } else {

@@ -169,6 +169,13 @@ impl Undone {
         }
     }
 
+    /// Returns the end of the question, which must not hide that objects are deleted.
+    pub(super) fn describe_deletions(&self) -> String {
+        let deleted: u64 =
+            self.counts.iter().filter(|it| it.action == Action::Delete).map(|it| it.count).sum();
+        if deleted == 0 { String::new() } else { format!(", which deletes {deleted}") }
+    }
+
     pub(super) fn is_missing(&self, name: &Named) -> bool {
         self.missing.iter().any(|object| object.name == *name)
     }

@@ -133,7 +133,7 @@ fn refuse_whole_cluster(part: &Part) -> Result<(), Error> {
         _ if part.is_namespaced => Ok(()),
         None => refuse(
             format!("{kind} are not in a namespace, so the undo would include all of them"),
-            "name one object, or omit the kind to undo the namespace",
+            "name one object, as KIND/NAME",
         ),
         Some(name) if kind.is("apiextensions.k8s.io", "customresourcedefinitions") => refuse(
             format!("the undo of {name} would include its resources in all namespaces"),

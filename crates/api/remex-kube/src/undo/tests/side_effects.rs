@@ -1,0 +1,118 @@
+//! What Kubernetes or Helm would do because of a row, and what an undo cannot see.
+
+use super::harm::{CLAIM, DATABASE, database, left_out};
+use super::list::kinds;
+use super::selection::{RECORD, entry, entry_of, of_release};
+use super::*;
+
+const VOLUME: &str = "persistentvolumes/disk";
+const WIDGET: &str = "example.com/widgets/shop/a";
+const SECRET: &str = "secrets/shop/a";
+const ENCRYPTED: &[u8] = b"k8s:enc:aescbc:v1:one:x";
+
+fn volume(policy: &str, claim_uid: &str) -> Value {
+    let claim = json!({"namespace": "shop", "name": "data-db-0", "uid": claim_uid});
+    object("disk", json!({"persistentVolumeReclaimPolicy": policy, "claimRef": claim}))
+}
+
+impl Store {
+    async fn left_out_of(&self, undo: Undo) -> String {
+        left_out(&skipping_conflicts(undo).plan(&self.call).await.unwrap())
+    }
+}
+
+#[tokio::test]
+async fn volume_is_neither_erased_nor_taken_from_its_claim() {
+    let store = Store::new().await;
+    let created = store.put(CLAIM, object("old", json!({"volumeName": "disk"}))).await;
+    let to = store.put(VOLUME, volume("Delete", "old")).await;
+    assert_eq!(
+        store.left_out_of(entry_of(kinds("pvc"), created)).await,
+        "persistentvolumeclaim/data-db-0"
+    );
+    assert_eq!(store.left_out_of(entry_of(kinds("pvc,pv"), created)).await, "");
+
+    let retained = store.put(VOLUME, volume("Retain", "old")).await;
+    store.delete(&[CLAIM]).await;
+    assert_eq!(store.order_of(undo("pvc,pv", to)).await, "restore persistentvolumeclaim/data-db-0");
+
+    store.put(CLAIM, object("new", json!({"volumeName": "disk"}))).await;
+    store.put(VOLUME, volume("Retain", "new")).await;
+    assert_eq!(store.left_out_of(undo("pv", retained)).await, "persistentvolume/disk");
+}
+
+#[tokio::test]
+async fn undo_of_an_uninstall_keeps_later_changes() {
+    let store = Store::new().await;
+    let record =
+        |status| with_metadata(object("record", json!({})), "labels", json!({"status": status}));
+    store.put(SECRET, of_release("kept")).await;
+    store.put(RECORD, record("deployed")).await;
+    let first = store.put(RECORD, record("uninstalling")).await;
+    store.delete(&[RECORD]).await;
+    store.put(SECRET, with_metadata(of_release("kept"), "labels", json!({"rotated": "yes"}))).await;
+    assert_eq!(store.order_of(entry(first)).await, "restore secret/sh.helm.release.v1.web.v1");
+}
+
+#[tokio::test]
+async fn encrypted_object_is_not_given_to_the_garbage_collector_or_forgotten() {
+    let store = Store::new().await;
+    let created = store.put(WIDGET, object("a", json!({}))).await;
+    let to = store.put_bytes(SECRET, ENCRYPTED).await;
+    assert_eq!(store.left_out_of(entry(created)).await, "widgets.example.com/a");
+
+    store.put(WIDGET, object("newer", json!({}))).await;
+    store.put_bytes(SECRET, b"k8s:enc:aescbc:v1:one:y").await;
+    assert_eq!(store.left_out_of(undo("secrets", to)).await, "secret/a");
+
+    let deleted = store.delete(&[WIDGET]).await;
+    store.delete(&[SECRET]).await;
+    store.run(entry(deleted)).await;
+    assert_eq!(store.left_out_of(entry(deleted)).await, "secret/a");
+}
+
+#[tokio::test]
+async fn replaced_claim_is_named_even_if_it_is_not_selected() {
+    let store = Store::new().await;
+    store.put(WIDGET, object("a", json!({}))).await;
+    store.put(DATABASE, database()).await;
+    let to = store.put(CLAIM, owned("old", "example.com/v1", "Widget", "a")).await;
+    let deleted = store.delete(&[WIDGET]).await;
+    store.put(CLAIM, object("empty", json!({}))).await;
+    for undo in [entry(deleted), undo("sts", to)] {
+        assert_eq!(store.left_out_of(undo).await, "persistentvolumeclaim/data-db-0");
+    }
+}
+
+#[tokio::test]
+async fn owner_that_has_adopted_an_older_pod_is_not_deleted() {
+    let store = Store::new().await;
+    store.put("pods/shop/db-0", owned("pod", "apps/v1", "StatefulSet", "db")).await;
+    let created = store.put(DATABASE, database()).await;
+    assert_eq!(store.left_out_of(entry(created)).await, "statefulset/db");
+}
+
+#[tokio::test]
+async fn excepted_namespace_that_exists_again_gets_its_contents() {
+    let store = Store::new().await;
+    store.put(WEB, object("web", json!({}))).await;
+    let requested = store.put(SHOP, deleting("shop")).await;
+    store.delete(&[WEB, SHOP]).await;
+    store.put(SHOP, object("again", json!({}))).await;
+    let selector = Selector { except: Some("ns/shop".to_owned()), ..Selector::default() };
+    assert_eq!(store.order_of(entry_of(selector, requested)).await, "restore deployment/web");
+}
+
+#[tokio::test]
+async fn field_returns_to_its_earlier_manager() {
+    let store = Store::new().await;
+    let web = |spec, managers: &[&str]| {
+        let entries = managers.iter().map(|name| json!({"manager": name})).collect();
+        with_metadata(object("web", spec), "managedFields", entries)
+    };
+    store.put(WEB, web(json!({"a": 1}), &["apply"])).await;
+    let mistake = store.put(WEB, web(json!({"a": 2}), &["edit"])).await;
+    store.put(WEB, web(json!({"a": 2, "b": 1}), &["edit", "later"])).await;
+    store.run(entry(mistake)).await;
+    assert_eq!(store.get(WEB).await, web(json!({"a": 1, "b": 1}), &["later", "apply"]));
+}

@@ -2,7 +2,7 @@
 //!
 //! - [`Registry`] and [`Selector`] translate between the names of `kubectl` and keys.
 //! - [`Object`] decodes a value, [`to_yaml`] prints it, and [`ObjectDifference`] compares two of them.
-//! - [`changes`] reads the log and the differences, and [`EXPENDABLE_KEYS`] keeps heartbeats from displacing them.
+//! - [`changes`] reads the log and the differences, and [`EXPENDABLE_KEYS`] keeps busy resources from displacing them.
 //! - [`undo`] gives objects their earlier state.
 //!
 //! Invariants:
@@ -24,5 +24,5 @@ mod yaml;
 pub use difference::{FieldChange, ObjectDifference};
 pub use names::{Labels, ObjectId, Part, Registry, Release, Resource, Selection, Selector};
 pub use object::{Object, State, View};
-pub use retention::EXPENDABLE_KEYS;
+pub use retention::{EXPENDABLE_KEYS, LongestHistory, Noted};
 pub use yaml::to_yaml;

@@ -1,5 +1,6 @@
 //! Reads objects as `kubectl get` shows them.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use remex_model::{Consistency, Error, Item, Key, KeyRange, List, Revision};
@@ -93,6 +94,8 @@ pub struct Page {
     pub objects: Vec<Shown>,
     /// The last key that was read, unless this is the last page.
     pub next: Option<Key>,
+    /// Names the kinds that are left out, because only the others still have the revision.
+    pub notes: BTreeSet<String>,
     bytes: usize,
 }
 
@@ -122,13 +125,19 @@ impl Page {
 ///
 /// # Errors
 /// See [`Call::list`].
-pub async fn page(call: &Call, request: Request) -> Result<Page, Error> {
+pub async fn page(call: &Call, mut request: Request) -> Result<Page, Error> {
+    let mut notes = BTreeSet::new();
+    if let Some(at) = request.at.filter(|_| request.selection.parts.len() > 1) {
+        let coverage = request.selection.cover(call, request.ranges, &[at]).await?;
+        request.ranges = coverage.ranges;
+        notes = coverage.notes;
+    }
     let request = Arc::new(request);
     let start = request.after.as_ref().and_then(|key| KeyRange::single(key).end);
     let unread = KeyRange { start: start.unwrap_or_default(), end: None };
     let mut ranges = Vec::from_iter(request.ranges.iter().map(|it| it.intersection(&unread)));
     ranges.retain(|range| !range.is_empty());
-    let mut page = Page { revision: request.at.unwrap_or_default(), ..Page::default() };
+    let mut page = Page { revision: request.at.unwrap_or_default(), notes, ..Page::default() };
     let mut list = List { limit: request.limit, ..List::default() };
     list.options.at = request.at;
     let mut call = call.clone();

@@ -1,19 +1,23 @@
-//! The folders in which Kubernetes writes heartbeats and events.
+//! How far the history of each resource reaches back.
 //!
-//! A node drops their history first. So a range that contains one of them is often unreadable at a revision at which all
-//! other objects are still stored, and a read of the past must split it.
+//! A full history shortens its largest resources. So a range with several resources is often unreadable at a revision at
+//! which most of its objects are still stored, and a read of the past must split it.
+
+use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use remex_model::KeyRange;
 use remex_model::expendable::{ExpendableFolder, ExpendableKeys};
+use remex_model::{Consistency, Error, ErrorCode, Key, KeyRange, List, Revision};
+use remex_ops::Call;
 
-use crate::{Registry, Selection};
+use crate::{ObjectId, Registry, Selection};
 
-/// The keys of Kubernetes whose history a node drops first.
+/// Tells a node where the resources of Kubernetes are, so that each gets a history of its own.
 pub static EXPENDABLE_KEYS: ExpendableKeys = ExpendableKeys {
     default_root: "/registry/",
-    // Every kubelet and every API server renews such a lease every ten seconds.
-    markers: &["leases/kube-node-lease/", "leases/kube-system/"],
+    // Every kubelet and every API server renews such a lease every ten seconds. Namespaces are among the first writes.
+    markers: &["leases/kube-node-lease/", "leases/kube-system/", "namespaces/"],
+    groups: &["services/"],
     // In the order of their keys.
     folders: &[
         ExpendableFolder { name: "events/", is_mixed: false },
@@ -26,7 +30,7 @@ pub static EXPENDABLE_KEYS: ExpendableKeys = ExpendableKeys {
 /// What a part of the registry contains. The log reads the parts in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Content {
-    /// Objects with the full history.
+    /// All other objects. A resource among them can still have a short history.
     Lasting,
     /// Leases and events.
     Heartbeats,
@@ -35,7 +39,7 @@ pub(crate) enum Content {
 }
 
 impl Registry {
-    /// Returns the parts of a range that have the full history.
+    /// Returns the parts of a range without leases, events and Nodes.
     pub fn lasting(&self, range: &KeyRange) -> Vec<KeyRange> {
         let parts = self.split(range).into_iter();
         parts.filter(|(content, _)| *content == Content::Lasting).map(|(_, part)| part).collect()
@@ -56,13 +60,142 @@ impl Registry {
     }
 }
 
+/// Some ranges, divided by whether their history has a revision.
+#[derive(Debug, Default)]
+pub(crate) struct Coverage {
+    /// The ranges that have the revision, or else the longest history of the selection.
+    pub(crate) ranges: Vec<KeyRange>,
+    /// One sentence for each other resource.
+    pub(crate) notes: BTreeSet<String>,
+}
+
+/// A page with what it may lack.
+#[derive(Debug)]
+pub struct Noted<T> {
+    /// The result of the read.
+    pub page: T,
+    /// The notes of the page itself, and one for each resource with a shorter history.
+    pub notes: BTreeSet<String>,
+}
+
+/// A key whose history reaches back as far as that of any selected object.
+#[derive(Debug)]
+pub struct LongestHistory {
+    /// The range on which to look up times.
+    pub key: KeyRange,
+    /// Its oldest readable revision.
+    pub oldest: Revision,
+}
+
 impl Selection {
-    /// Returns one of the selected ranges, and if possible one with the full history. Unlike [`Selection::range`], it needs no
+    /// Returns one of the selected ranges, and if possible one without heartbeats. Unlike [`Selection::range`], it needs no
     /// permission for other keys.
     pub fn lasting_range(&self) -> KeyRange {
         let ranges = self.ranges_of_parts();
         let lasting = ranges.iter().find(|range| !self.registry.lasting(range).is_empty());
         lasting.or(ranges.first()).cloned().unwrap_or_else(|| self.range())
+    }
+
+    /// Finds the longest history of the selected resources. The reads are stale.
+    ///
+    /// # Errors
+    /// See [`Call::list`].
+    pub async fn longest_history(&self, call: &Call) -> Result<LongestHistory, Error> {
+        let mut ranges = self.ranges_of_parts();
+        if ranges.is_empty() {
+            // The keys outside of all resources hardly change, and neither do the namespaces.
+            let namespaces = self.registry.range_of(&ObjectId::namespace("").resource, None);
+            ranges = vec![self.registry.range(), namespaces];
+        }
+        let mut longest = LongestHistory { key: self.range(), oldest: Revision(u64::MAX) };
+        for range in ranges {
+            let key = KeyRange::single(&Key::new(range.start));
+            let oldest = read_oldest(call, &key).await?;
+            if oldest < longest.oldest {
+                longest = LongestHistory { key, oldest };
+            }
+        }
+        Ok(longest)
+    }
+
+    /// Leaves out the resources that lack one of some revisions because their history is shorter than that of others.
+    pub(crate) async fn cover(
+        &self,
+        call: &Call,
+        ranges: Vec<KeyRange>,
+        at: &[Revision],
+    ) -> Result<Coverage, Error> {
+        if self.parts.len() == 1 {
+            return Ok(Coverage { ranges, notes: BTreeSet::new() });
+        }
+        let mut needed = at.iter().copied().min().unwrap_or_default();
+        let mut coverage = Coverage::default();
+        let mut resources = Vec::new();
+        for range in ranges {
+            let oldest = read_oldest(call, &range).await?;
+            if oldest > needed {
+                // This is read last, because the history of the whole store can expire meanwhile.
+                needed = needed.max(self.longest_history(call).await?.oldest);
+            }
+            if oldest <= needed {
+                coverage.ranges.push(range);
+                continue;
+            }
+            if resources.is_empty() {
+                resources = self.ranges(call, at).await?;
+            }
+            let parts = resources.iter().map(|resource| resource.intersection(&range));
+            let parts = parts.filter(|part| !part.is_empty()).collect();
+            coverage.add_resources(call, &self.registry, parts, needed).await?;
+        }
+        Ok(coverage)
+    }
+}
+
+impl Coverage {
+    /// Adds the resources of a range that lacks a revision.
+    async fn add_resources(
+        &mut self,
+        call: &Call,
+        registry: &Registry,
+        resources: Vec<KeyRange>,
+        needed: Revision,
+    ) -> Result<(), Error> {
+        let mut names = Vec::new();
+        for range in resources {
+            if read_oldest(call, &range).await? <= needed {
+                self.ranges.push(range);
+            } else {
+                names.extend(name_resource(registry, &range));
+            }
+        }
+        if names.is_empty() {
+            names.push(format!("some other keys in {}", registry.prefix()));
+        }
+        for name in names {
+            self.notes.insert(format!("earlier changes of {name} are no longer stored"));
+        }
+        Ok(())
+    }
+}
+
+/// Names the resource of a range that is one object or one folder.
+fn name_resource(registry: &Registry, range: &KeyRange) -> Option<String> {
+    let any_object = Key::new([&range.start[..], b"x"].concat());
+    let resource = registry.parse(&any_object)?.resource;
+    // In lower case, these would be the nodes of Remex.
+    Some(if resource.is("", "nodes") { "Nodes".to_owned() } else { resource.to_string() })
+}
+
+/// Returns the oldest revision at which the history has all keys of a range.
+async fn read_oldest(call: &Call, range: &KeyRange) -> Result<Revision, Error> {
+    let mut list = List { range: range.clone(), limit: 1, keys_only: true, ..List::default() };
+    // No history has this revision, so the store reads no key, and its error has the answer.
+    list.options.at = Some(Revision(0));
+    match call.clone().with_follow_up(true).list(list, Consistency::Stale).await {
+        Err(error) if error.code == ErrorCode::Compacted => error.revision.ok_or(error),
+        Err(error) => Err(error),
+        Ok(page) => Ok(page.revision),
     }
 }
 

@@ -60,7 +60,7 @@ pub struct SpaceOptions {
     /// The number of older revisions that `compaction_age` spares. If it is not 0, the others stay for 5 minutes, or until
     /// the writes pause for `compaction_age`.
     pub spared_revisions: u64,
-    /// The keys whose history the node drops first.
+    /// Where the node finds the folders that share the history. With `None`, it does not begin to share.
     #[doc(hidden)]
     pub expendable: Option<&'static ExpendableKeys>,
 }

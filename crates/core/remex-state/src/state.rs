@@ -200,7 +200,7 @@ impl<E: Engine> State<E> {
 
     /// Returns the prefixes that have or recently had their own history limits. The result can differ between nodes.
     pub fn history_prefixes(&self) -> impl Iterator<Item = &Bytes> {
-        self.tables.settings.limited_prefixes()
+        self.tables.settings.folders.configured().map(|folder| folder.prefix)
     }
 
     /// Returns the quota and the auto-compaction of this node.
@@ -217,7 +217,9 @@ impl<E: Engine> State<E> {
     pub fn dropped_for_quota(&self) -> Option<Revision> {
         let short = self.short_histories(self.time_ms());
         let is_quota = short.iter().any(|it| matches!(it.limit, HistoryLimit::Quota(_)));
-        is_quota.then(|| self.oldest_revision())
+        let store = &self.tables.meta.history;
+        let displaced = self.tables.settings.folders.most_displaced(store);
+        is_quota.then(|| displaced.map_or(store, |folder| folder.history).oldest())
     }
 
     /// Drops the whole history, independent of retention. The current revision becomes the oldest
@@ -274,7 +276,7 @@ impl<E: Engine> State<E> {
         let oldest = self.oldest_revision();
         self.drop_compacted_history();
         if self.oldest_revision() == oldest {
-            match self.tables.meta.history.end_of_oldest(part) {
+            match self.tables.settings.folders.end_of_oldest(&self.tables.meta, part) {
                 Some(end) => self.tables.meta.history.drop_before(end),
                 None => self.tables.meta.drop_history(),
             }

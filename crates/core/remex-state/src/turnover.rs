@@ -59,14 +59,14 @@ impl<E: Engine> State<E> {
     pub fn turnover(&self) -> Turnover {
         let Tables { meta, settings, audit, .. } = &self.tables;
         let mut prefix_bytes = BTreeMap::new();
-        for (prefix, history) in settings.histories() {
-            // A prefix knows no sizes from before it got its limits, but the store does.
-            let store_bytes = meta.history.bytes_through(history.oldest());
-            prefix_bytes
-                .insert(prefix.clone(), history.turnover_bytes().saturating_add(store_bytes));
+        for folder in settings.folders.configured() {
+            prefix_bytes.insert(folder.prefix.clone(), folder.turnover_bytes(&meta.history));
         }
         Turnover {
-            store_bytes: meta.history.turnover_bytes(),
+            store_bytes: meta
+                .history
+                .turnover_bytes()
+                .saturating_add(settings.folders.turnover_bytes()),
             prefix_bytes,
             kept_audit_bytes: audit.kept_bytes(),
             settings: Arc::clone(&settings.current),
@@ -100,11 +100,10 @@ impl<E: Engine> State<E> {
         if idle_ms >= age_step_ms(&retention) {
             return true;
         }
-        settings.histories().any(|(prefix, history)| {
-            let (_, limits) = settings.retention_of_prefix(prefix, retention.history_bytes_max);
-            idle_ms >= age_step_ms(&limits)
-                && history.oldest() < meta.revision
-                && history.prefix_bytes_max(&meta.history) >= EXPIRING_BYTES_MIN
+        settings.folders.configured().any(|folder| {
+            idle_ms >= age_step_ms(&folder.limits)
+                && folder.history.oldest() < meta.revision
+                && folder.bytes_max(&meta.history) >= EXPIRING_BYTES_MIN
         })
     }
 }

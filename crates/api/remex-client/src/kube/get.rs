@@ -47,6 +47,9 @@ pub struct KubeObjectPage {
     pub items: Vec<KubeObject>,
     /// Cursor of the next page. `None` on the last page.
     pub next: Option<String>,
+    /// Names the kinds that are left out, because only the others still have the revision.
+    #[serde(default)]
+    pub notes: Vec<String>,
 }
 
 /// A stored object.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use remex_model::{Consistency, Error, ErrorCode, HistoryEnd, Key, KeyRange, Moment, Revision};
+use remex_model::{Consistency, Error, HistoryEnd, Key, KeyRange, Moment, Revision};
 use remex_ops::Call;
 use remex_ops::diff::{ChangedKey, Comparison, compare};
 use tokio::time::Instant;
@@ -39,7 +39,7 @@ pub struct DiffPage {
     /// Set if the last change was requested, and it is no longer stored.
     pub end: Option<HistoryEnd>,
     /// What the page may lack.
-    pub notes: BTreeSet<&'static str>,
+    pub notes: BTreeSet<String>,
 }
 
 /// Reads a page of the differences between two moments. Without the first moment, they are those of the last change in the
@@ -60,7 +60,7 @@ pub async fn diff(
         (None, (Some(_), _)) => {
             let sides = Comparison::of_moments(
                 &reader.call,
-                reader.first_key(),
+                reader.longest.key.clone(),
                 moments,
                 Consistency::Stale,
             );
@@ -84,6 +84,7 @@ async fn find_last_change(
     let request = Request { limit: 1, ..request.clone() };
     let mut cursor = log::begin(reader, (None, until)).await?;
     let last = cursor.start.revision;
+    let first = cursor.from;
     // The deadline of the call limits this loop.
     loop {
         let page = rows::read_page(reader, &request, cursor).await?;
@@ -98,8 +99,8 @@ async fn find_last_change(
             return Ok(DiffPage {
                 from: last,
                 to: last,
+                notes: log::list_notes(reader, &page, first).await?,
                 end: page.end,
-                notes: page.notes,
                 ..DiffPage::default()
             });
         };
@@ -119,19 +120,14 @@ impl Search {
     async fn run(mut self, reader: &Reader, after: Option<Key>) -> Result<DiffPage, Error> {
         let start = after.and_then(|key| KeyRange::single(&key).end).unwrap_or_default();
         let unread = KeyRange { start, end: None };
-        for (content, range) in &reader.parts {
+        let coverage = reader.cover(self.page.from, self.page.to).await?;
+        self.page.notes = coverage.notes;
+        for range in coverage.ranges {
             let range = Some(range.intersection(&unread)).filter(|range| !range.is_empty());
             let mut rest = range.map(|range| Comparison::new(range, self.page.from, self.page.to));
             while let Some(comparison) = rest {
                 let compared =
-                    compare(&reader.call, &comparison, COMPARED_MAX, Consistency::Stale).await;
-                let compared = match (compared, reader.note_for_end(*content)) {
-                    (Err(error), Some(note)) if error.code == ErrorCode::Compacted => {
-                        self.page.notes.insert(note);
-                        break;
-                    }
-                    (compared, _) => compared?,
-                };
+                    compare(&reader.call, &comparison, COMPARED_MAX, Consistency::Stale).await?;
                 rest = compared.next;
                 let (keys, last) = (compared.keys, rest.as_ref().and_then(|it| it.after.clone()));
                 self = reader.compute(move |filter| self.add(filter, keys, last)).await?;

@@ -19,7 +19,7 @@ use super::facts::Facts;
 use super::fold::Clue;
 use super::reader::Reader;
 use super::{ObjectChange, PAGE_BYTES_MAX, Request, SEARCH_TIME, nodes, rows, undone};
-use crate::retention::Content;
+use crate::retention::{Content, Noted};
 
 /// The first read of a range has at least this many changes. Each further read is larger, up to [`READ_CHANGES_MAX`].
 const READ_CHANGES_MIN: usize = 32;
@@ -103,13 +103,33 @@ pub async fn log(
     request: &Request,
     moments: (Option<Moment>, Option<Moment>),
     cursor: Option<LogCursor>,
-) -> Result<LogPage, Error> {
+) -> Result<Noted<LogPage>, Error> {
     let reader = Reader::open(call, request).await?;
     let cursor = match cursor {
         Some(cursor) => cursor,
         None => begin(&reader, moments).await?,
     };
-    rows::read_page(&reader, request, cursor).await
+    let from = cursor.from;
+    let page = rows::read_page(&reader, request, cursor).await?;
+    let notes = list_notes(&reader, &page, from).await?;
+    Ok(Noted { page, notes })
+}
+
+/// Returns what a page may lack. `from` is the oldest revision of the log.
+pub(super) async fn list_notes(
+    reader: &Reader,
+    page: &LogPage,
+    from: Revision,
+) -> Result<BTreeSet<String>, Error> {
+    let reached = match &page.next {
+        Some(next) => next.start.revision,
+        None => from.max(reader.first_unknown),
+    };
+    // A change is stored only if the revision before it is readable.
+    let needed = Revision(reached.get().saturating_sub(1));
+    let mut notes = reader.cover(needed, reader.newest).await?.notes;
+    notes.extend(page.notes.iter().map(|note| (*note).to_owned()));
+    Ok(notes)
 }
 
 /// Returns the cursor of the first page. Without `since`, it reaches back as far as the history.
@@ -119,7 +139,8 @@ pub(super) async fn begin(
 ) -> Result<LogCursor, Error> {
     let moments = (since.or(Some(Moment::Time(UNIX_EPOCH))), until);
     let read =
-        history::begin(&reader.call, reader.first_key(), moments, Consistency::Stale).await?;
+        history::begin(&reader.call, reader.longest.key.clone(), moments, Consistency::Stale)
+            .await?;
     let revision = read.start.map_or(reader.newest, |start| start.revision.min(reader.newest));
     Ok(LogCursor {
         from: read.from.unwrap_or_default(),
@@ -142,11 +163,11 @@ pub(super) async fn read_page(
     for (content, range) in parts {
         let skips_status =
             content == Content::Nodes && !reader.filter.view.status && range.as_key().is_none();
-        let Some(unread) = search.read(content, &range, skips_status).await? else { continue };
+        let Some(unread) = search.read(&range, skips_status).await? else { continue };
         if skips_status {
             match nodes::search(&mut search, range, unread.revision).await {
                 Ok(end) => {
-                    search.ends.extend(end.map(|end| (content, end)));
+                    search.ends.extend(end);
                     notes.insert(nodes::NOTE);
                     continue;
                 }
@@ -157,7 +178,9 @@ pub(super) async fn read_page(
         }
         search.end_at((Reverse(unread.revision), unread.after));
     }
-    let mut page = search.finish(notes);
+    // The history of the store can have expired further since the reader was opened.
+    let longest = reader.filter.selection.longest_history(&reader.call).await?;
+    let mut page = search.finish(notes, longest.oldest);
     undone::correct_managers(reader, &mut page.entries).await?;
     Ok(page)
 }
@@ -176,7 +199,7 @@ pub(super) struct Search<'a> {
     /// Where the page ends, once that is known to be before the end of the log.
     last: Option<Place>,
     /// The ends of the history that were reached.
-    ends: Vec<(Content, HistoryEnd)>,
+    ends: Vec<HistoryEnd>,
 }
 
 impl Search<'_> {
@@ -195,7 +218,6 @@ impl Search<'_> {
     /// Reads the changes of a range. Returns the position at which it has given up.
     async fn read(
         &mut self,
-        content: Content,
         range: &KeyRange,
         skips_status: bool,
     ) -> Result<Option<HistoryPosition>, Error> {
@@ -206,7 +228,7 @@ impl Search<'_> {
             read.from = Some(self.oldest());
             let page = self.reader.call.history(read.clone(), Consistency::Stale).await?;
             count += page.changes.len();
-            self.ends.extend(page.end.map(|end| (content, end)));
+            self.ends.extend(page.end);
             self.add(page.changes).await?;
             let next = page
                 .next
@@ -265,19 +287,15 @@ impl Search<'_> {
         self.last = Some(last);
     }
 
-    fn finish(self, mut notes: BTreeSet<&'static str>) -> LogPage {
-        let (oldest, mut end) = (self.oldest(), None::<HistoryEnd>);
-        for (content, reached) in self.ends {
-            if reached.revision < oldest
-                || end.as_ref().is_some_and(|end| reached.revision <= end.revision)
-            {
-                continue;
-            }
-            match self.reader.note_for_end(content) {
-                Some(note) => notes.extend([note]),
-                None => end = Some(reached),
-            }
-        }
+    /// `longest` is the oldest readable revision of the resource with the longest history.
+    fn finish(self, notes: BTreeSet<&'static str>, longest: Revision) -> LogPage {
+        let oldest = self.oldest();
+        let is_only_part = self.reader.filter.selection.parts.len() == 1;
+        // The log continues after the end of a resource with a shorter history, which gets a note instead.
+        let ends_log =
+            |end: &HistoryEnd| is_only_part || end.is_forgotten || end.revision <= longest;
+        let reached = self.ends.into_iter().filter(|end| end.revision >= oldest);
+        let end = reached.filter(ends_log).max_by_key(|end| end.revision);
         let next = self.last.map(|(Reverse(revision), after)| LogCursor {
             from: self.cursor.from,
             start: HistoryPosition { revision, after },

@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use remex_model::auth::Verb;
 use remex_model::{
-    Consistency, Error, ErrorCode, HistoryPage, HistoryPosition, Key, KeyRange, List, ReadHistory,
+    Consistency, Error, ErrorCode, HistoryPage, HistoryPosition, KeyRange, List, ReadHistory,
     Revision,
 };
 use remex_ops::{Call, compute};
 
 use super::Request;
 use super::filter::Filter;
-use crate::retention::Content;
+use crate::retention::{Content, Coverage, LongestHistory};
 use crate::{ObjectId, Part, View};
 
 pub(super) struct Reader {
@@ -25,6 +25,7 @@ pub(super) struct Reader {
     pub(super) parts: Vec<(Content, KeyRange)>,
     /// The caller already has the changes before this revision.
     pub(super) first_unknown: Revision,
+    pub(super) longest: LongestHistory,
     /// The parts of the registry that the caller may read.
     permitted: Vec<KeyRange>,
 }
@@ -53,6 +54,7 @@ impl Reader {
         let view = View { secrets: shows_secrets, status: shows_all, managed_fields: shows_all };
         let known = request.rows.after.unwrap_or_default();
         let reader = Self {
+            longest: selection.longest_history(&follow_up).await?,
             call: follow_up.restarted(),
             filter: Arc::new(Filter { selection, view }),
             newest,
@@ -83,20 +85,10 @@ impl Reader {
         self.permitted.iter().any(|part| part.intersection(range) == *range)
     }
 
-    /// Returns the range on which to look up times. Unlike the whole selection, it does not end with the history of an
-    /// expendable folder that is only a part of the selection.
-    pub(super) fn first_key(&self) -> KeyRange {
-        KeyRange::single(&Key::new(self.filter.selection.lasting_range().start))
-    }
-
-    /// Returns the note for a part whose history may end before that of the selection. `None` for other parts.
-    pub(super) fn note_for_end(&self, content: Content) -> Option<&'static str> {
-        let note = match content {
-            Content::Lasting => return None,
-            Content::Heartbeats => "earlier changes of leases and events are no longer stored",
-            Content::Nodes => "earlier changes of Nodes are no longer stored",
-        };
-        (self.filter.selection.parts.len() != 1).then_some(note)
+    /// Divides the parts by whether their history has both revisions.
+    pub(super) async fn cover(&self, from: Revision, to: Revision) -> Result<Coverage, Error> {
+        let ranges = self.parts.iter().map(|(_, range)| range.clone()).collect();
+        Box::pin(self.filter.selection.cover(&self.call, ranges, &[from, to])).await
     }
 
     pub(super) async fn read_last_change(

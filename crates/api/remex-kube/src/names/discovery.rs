@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use remex_model::auth::Verb;
 use remex_model::{
-    Consistency, Error, ErrorCode, Item, KeyRange, List, ReadHistory, ReadOptions, Revision,
+    Consistency, Error, ErrorCode, Item, Key, KeyRange, List, ReadHistory, Revision,
 };
 use remex_ops::{Call, compute};
 use serde::Deserialize;
@@ -165,6 +165,7 @@ impl Definitions {
 }
 
 /// Returns the resources that are not built in, and have objects that the caller may read. It reads one key of each.
+/// Where the history lacks the revision, it returns those that have objects now, or a stored change since then.
 pub(super) async fn list_stored(
     call: &Call,
     registry: &Registry,
@@ -172,37 +173,71 @@ pub(super) async fn list_stored(
     mut consistency: Consistency,
 ) -> Result<Vec<Scoped>, Error> {
     let permitted = call.permitted(Verb::Read, registry.range(), consistency).await?;
-    let (options, mut found) = (ReadOptions { min_revision: None, at }, Vec::new());
+    let mut unread = Vec::new();
     for gap in list_gaps(registry) {
-        for part in &permitted {
-            let mut rest = gap.intersection(part);
-            while !rest.is_empty() {
-                check_deadline(call).await?;
-                let list = List {
-                    range: rest.clone(),
-                    limit: 1,
-                    keys_only: true,
-                    options,
-                    ..List::default()
-                };
-                let first = call.list(list, consistency).await?.items.pop();
-                consistency = Consistency::Stale;
-                let Some(item) = first else { break };
-                let mut passed = KeyRange::single(&item.key);
-                if let Some(ObjectId { resource, namespace, .. }) = registry.parse(&item.key) {
-                    passed = registry.range_of(&resource, None);
-                    found.push(Scoped { resource, is_namespaced: namespace.is_some() });
-                }
-                let Some(end) = passed.end else { break };
-                rest.start = end;
-            }
-        }
+        unread.extend(permitted.iter().map(|part| gap.intersection(part)));
     }
+    let mut found = Vec::new();
+    while let Some(range) = unread.pop() {
+        if range.is_empty() {
+            continue;
+        }
+        check_deadline(call).await?;
+        let first = read_first_key(call, &range, at, consistency).await;
+        consistency = Consistency::Stale;
+        let is_compacted = first.as_ref().is_err_and(|error| error.code == ErrorCode::Compacted);
+        let key = if is_compacted { find_later_key(call, &range, at).await? } else { first? };
+        let Some(key) = key else { continue };
+        let mut passed = KeyRange::single(&key);
+        if let Some(ObjectId { resource, namespace, .. }) = registry.parse(&key) {
+            passed = registry.range_of(&resource, None);
+            found.push(Scoped { resource, is_namespaced: namespace.is_some() });
+        }
+        if is_compacted {
+            unread.push(KeyRange { start: range.start, end: Some(passed.start) });
+        }
+        unread.extend(passed.end.map(|start| KeyRange { start, end: range.end }));
+    }
+    found.sort_by(|one, other| one.resource.cmp(&other.resource));
     Ok(found)
 }
 
-/// Returns the ranges between the known folders. A read across all folders would fail at a revision for which events
-/// and leases have no history.
+async fn read_first_key(
+    call: &Call,
+    range: &KeyRange,
+    at: Option<Revision>,
+    consistency: Consistency,
+) -> Result<Option<Key>, Error> {
+    let mut list = List { range: range.clone(), limit: 1, keys_only: true, ..List::default() };
+    list.options.at = at;
+    Ok(call.list(list, consistency).await?.items.pop().map(|item| item.key))
+}
+
+/// Returns any key that exists now, or has changed since a revision. Each key of that revision is one of these. Unlike a
+/// list of the past, this works in a range of which one resource has a short history.
+async fn find_later_key(
+    call: &Call,
+    range: &KeyRange,
+    since: Option<Revision>,
+) -> Result<Option<Key>, Error> {
+    if let Some(key) = read_first_key(call, range, None, Consistency::Stale).await? {
+        return Ok(Some(key));
+    }
+    let mut read = ReadHistory::default();
+    read.range = range.clone();
+    read.from = since;
+    read.keys_only = true;
+    loop {
+        let mut page = call.history(read.clone(), Consistency::Stale).await?;
+        if !page.changes.is_empty() || page.next.is_none() {
+            return Ok(page.changes.pop().map(|change| change.key));
+        }
+        check_deadline(call).await?;
+        read.start = page.next;
+    }
+}
+
+/// Returns the ranges between the known folders.
 fn list_gaps(registry: &Registry) -> Vec<KeyRange> {
     let folders = BUILT_IN.iter().map(|row| row.folder).chain(INTERNAL_FOLDERS);
     let mut known =

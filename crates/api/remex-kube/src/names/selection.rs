@@ -136,7 +136,7 @@ impl Selection {
 
     /// Returns ranges with all selected objects, in order and without overlaps. Without parts, there is one for each built-in
     /// resource, each resource with a current or deleted definition, and each resource with objects at one of the revisions `at`.
-    /// The reads are stale.
+    /// A resource whose history lacks such a revision is included if it has an object or a stored change. The reads are stale.
     ///
     /// # Errors
     /// See [`Call::list`].

@@ -322,3 +322,38 @@ fn heartbeats_under_another_prefix_do_not_displace_changes() {
         "{output:?}"
     );
 }
+
+#[test]
+fn quiet_resources_stay_readable_beside_noisy_ones() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    wait_for_settings(node);
+    expect_success(User(node, "").run("settings history-bytes 100KiB", ""));
+    // Without a definition, only its deletion shows that the custom resource has existed.
+    let quiet = ["/registry/deployments/shop/web", "/registry/example.com/widgets/shop/gear"];
+    let first = write(node, quiet.map(|key| (key, object("Quiet", "helm", 2, 0))));
+    write(node, quiet.map(|key| (key, Value::Null)));
+    for round in 0..20 {
+        for folder in ["/registry/configmaps", "/registry/example.com/apps", "plain"] {
+            let report = |it| (format!("{folder}/shop/{it}"), object("Noisy", "argo", 0, round));
+            write(node, (0..30).map(report));
+        }
+    }
+    for (line, expected) in [
+        ("log --since 1h".to_owned(), "gear"),
+        ("log -n shop".to_owned(), "web"),
+        (format!("diff {first}"), "gear"),
+        (format!("diff {first} -n shop"), "web"),
+        (format!("get cm,apps,deploy -n shop --at {first} -o name"), "web"),
+        ("get cm,apps,deploy -n shop --at 1h".to_owned(), ""),
+    ] {
+        let output = User(node, "").run(&format!("kube {line}"), "");
+        for name in ["configmaps", "apps.example.com"] {
+            assert!(output.stderr.contains(&format!("of {name} are no")), "{line}: {output:?}");
+        }
+        assert_eq!(output.stderr.matches("no longer stored").count(), 2, "{line}: {output:?}");
+        assert!(expect_success(output).contains(expected), "{line}");
+    }
+    let only_noisy = format!("/v1/kube/objects?kind=cm&at={first}");
+    assert_eq!(node.get(&only_noisy).unwrap().status, 410);
+}

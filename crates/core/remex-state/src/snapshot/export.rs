@@ -41,7 +41,8 @@ pub fn export_with<E: Engine>(
     out: impl Write,
 ) -> Result<Summary, SnapshotError> {
     // Read before the rows: an older limit only keeps more rows.
-    let prefixes = StoredSettings::read(engine, expendable, Revision(0))?.limits();
+    let prefixes =
+        StoredSettings::read(engine, expendable, Revision(0))?.folders.limits(Revision(0));
     let mut scan = engine.scan(Bound::Unbounded, Bound::Unbounded, Direction::Forward);
     let (key, row) = scan.next().ok_or(SnapshotError::Empty)??;
     if key[..] != [rows::META] {

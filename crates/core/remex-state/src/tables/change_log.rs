@@ -87,10 +87,7 @@ impl<E: Engine> ChangeLog<'_, E> {
     }
 
     /// Returns the keys of a revision, if it is in the engine.
-    pub(super) fn stored_keys(
-        &self,
-        revision: Revision,
-    ) -> Result<Vec<(Bytes, ChangeKind)>, Fatal> {
+    fn stored_keys(&self, revision: Revision) -> Result<Vec<(Bytes, ChangeKind)>, Fatal> {
         let row = self.0.engine().get(&rows::numbered_key(rows::CHANGES, revision.get()))?;
         Ok(row.map(decode).transpose()?.unwrap_or_default())
     }

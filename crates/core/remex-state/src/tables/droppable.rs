@@ -8,9 +8,9 @@ use remex_model::Revision;
 
 use super::audit::AuditIndex;
 use super::change_log;
+use super::folders::PrefixLimits;
 use super::forgotten::Forgotten;
 use super::meta::Meta;
-use super::settings::{PrefixLimit, PrefixLimits, limit_of_key, oldest_of_key};
 use crate::layers::rows;
 
 /// The oldest revision and the oldest stored idempotency key that are still needed. Compaction removes
@@ -77,9 +77,8 @@ pub(crate) fn is_expired(
         Some(&rows::HISTORY) => rows::superseded(row).is_some_and(|by| {
             by <= oldest
                 || !prefixes.is_empty()
-                    && rows::parse_history_key(row).is_ok_and(|(key, _)| {
-                        oldest_of_key(prefixes, &key).is_some_and(|oldest| by <= oldest)
-                    })
+                    && rows::parse_history_key(row)
+                        .is_ok_and(|(key, _)| by <= prefixes.oldest_of(&key))
         }),
         // A watch of etcd's API can start with the oldest readable revision.
         Some(&rows::CHANGES) => rows::number(row).is_some_and(|by| {
@@ -91,12 +90,10 @@ pub(crate) fn is_expired(
     }
 }
 
-/// Returns whether all keys in a row of `changes` are in expendable folders that no longer have its revision. The size of
+/// Returns whether all keys in a row of `changes` are in folders that no longer have its revision. The size of
 /// such a row counts for no history.
 fn has_only_dropped_changes(revision: Revision, value: &[u8], prefixes: &PrefixLimits) -> bool {
-    let has_dropped = |limit: &PrefixLimit| limit.is_expendable && revision <= limit.oldest;
-    prefixes.values().any(has_dropped)
-        && change_log::decode(Bytes::copy_from_slice(value)).is_ok_and(|keys| {
-            keys.iter().all(|(key, _)| limit_of_key(prefixes, key).is_some_and(has_dropped))
-        })
+    revision < prefixes.drops_changes_before
+        && change_log::decode(Bytes::copy_from_slice(value))
+            .is_ok_and(|keys| keys.iter().all(|(key, _)| revision < prefixes.oldest_of(key)))
 }

@@ -6,11 +6,8 @@
 //!
 //! Most of these steps concern the *history*, the earlier values of the keys:
 //!
-//! - The store has one history, and a prefix with limits of its own has another. Each knows its size and its oldest
-//!   readable revision. The engine removes the rows before that revision later, during its compaction.
-//! - An [`expendable`] folder, such as that of the heartbeats of Kubernetes, is a prefix whose history is dropped first.
-//!   A *root* is the prefix below which an API server has these folders. A *mixed* folder, that of the Nodes, has both
-//!   heartbeats and changes that matter to people.
+//! - The store has one history, and each of the [`folders`] has another. Each knows its size and its oldest readable
+//!   revision. The engine removes the rows before that revision later, during its compaction.
 //! - How much history remains is a decision of each node. So it is not a part of the state hash (`meta.digest`), by which
 //!   the members check that they have equal data.
 
@@ -21,7 +18,7 @@ pub(crate) mod count_index;
 pub(crate) mod deletes;
 pub(crate) mod digest;
 pub(crate) mod droppable;
-pub(crate) mod expendable;
+pub(crate) mod folders;
 pub(crate) mod forgotten;
 pub(crate) mod history;
 pub(crate) mod lease;
@@ -47,13 +44,14 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use bytes::Bytes;
 use remex_engine::Engine;
 use remex_model::quota::Quotas;
-use remex_model::{ClusterVersion, Limits, Revision};
+use remex_model::{Limits, Revision};
 
 use self::audit::AuditIndex;
 use self::backups::StoredBackups;
 use self::count_index::CountIndex;
 use self::deletes::Deletes;
 use self::droppable::Droppable;
+use self::folders::PrefixLimits;
 use self::forgotten::StoredForgotten;
 use self::leases::Leases;
 use self::maintenance::StoredMaintenance;
@@ -68,7 +66,7 @@ use self::stamps::{STAMP_ROW_BYTES, Stamps};
 use self::timeline::Timeline;
 use self::usage::{Amount, Usage};
 use crate::error::Fatal;
-use crate::layers::buffer::{Buffer, ChangeKind, ChangeLine};
+use crate::layers::buffer::{Buffer, ChangeKind};
 use crate::layers::record::StoredRecord;
 use crate::options::Options;
 
@@ -142,11 +140,10 @@ impl Tables {
         tables.settings.set_quotas(quotas);
 
         let filter = Arc::clone(&tables.droppable);
-        let prefixes = tables.settings.limits();
+        let prefixes = tables.prefix_limits();
         filter.raise(&tables.meta, prefixes, tables.audit, &tables.forgotten.current);
         engine.set_drop_filter(Box::new(move |row, value| filter.drops(row, value)));
-        // This comes after the filter has got its limits, because it can drop more history. The filter must not remove
-        // those rows before a flush has stored that they are unreadable.
+        tables.settings.folders.complete(&tables.meta);
         tables.update_sizes();
         Ok(tables)
     }
@@ -155,6 +152,10 @@ impl Tables {
     pub(crate) fn timeline(&self) -> Timeline<'_> {
         let Self { meta, settings, forgotten, space, mirror, .. } = self;
         Timeline { meta, settings, forgotten: &forgotten.current, space, mirror }
+    }
+
+    pub(crate) fn prefix_limits(&self) -> PrefixLimits {
+        self.settings.folders.limits(self.meta.history.oldest())
     }
 
     pub(crate) fn lock_count_index(&self) -> MutexGuard<'_, CountIndex> {
@@ -195,47 +196,27 @@ impl Tables {
 
     /// Adds the size of a change at the revision of the store to the history.
     pub(crate) fn extend_history(&mut self, key: &[u8], bytes: usize) {
-        let Self { meta, settings, .. } = self;
-        // The first key of Kubernetes under a root reveals its expendable folders, and each gets a history of its own.
-        // Releases with a lower cluster version could not read such a history.
-        if meta.membership.version() >= ClusterVersion::LEASES
-            && let Some(folders) = settings.expendable.add_root_of(key, meta.revision)
-        {
-            for folder in folders {
-                settings.add_prefix(folder, meta);
-            }
-        }
-        // A change in an expendable folder counts only there, so that it cannot push other changes out of the history.
-        let is_expendable = settings.expendable.record_change(key, meta.revision).is_some();
-        if !is_expendable {
-            meta.history.add(bytes);
-        }
-        settings.add(key, bytes);
+        self.settings.folders.record(key, bytes, &mut self.meta);
     }
 
     /// Stores the time and the user of the revision that was just created. Its changes begin at `first_line` of the buffer.
     pub(crate) fn stamp_revision(&mut self, buffer: &mut Buffer, first_line: usize, user_id: u64) {
-        let expendable = &self.settings.expendable;
-        let lines = &buffer.log[first_line..];
-        let folder_of = |line: &ChangeLine| expendable.folder_of(&line.key);
         // A stamp stays as long as the history of the store, even if the folder of its revision has dropped the changes.
-        // That happens only while some folder has a shorter history than the store, which `is_shortened` tells.
-        let outlives_changes =
-            expendable.is_shortened && lines.iter().all(|line| folder_of(line).is_some());
-        if outlives_changes {
-            // A dropped heartbeat must leave almost nothing behind, so those of one second share a stamp (decision 020). Only
-            // puts can, because their records have the exact time and the user. Revisions of a mixed folder keep exact stamps.
-            let is_heartbeat = |line: &ChangeLine| {
-                line.kind == ChangeKind::Put
-                    && folder_of(line).is_some_and(|folder| !folder.is_mixed)
-            };
-            if lines.iter().all(is_heartbeat) && self.stamps.share(buffer, &self.meta) {
+        let is_short_lived = self.settings.folders.is_short_lived(self.meta.revision);
+        if is_short_lived {
+            // A dropped change must leave almost nothing behind, so those of one second share a stamp (decision 020). Only
+            // puts can, because their records have the exact time and the user.
+            let has_only_puts =
+                buffer.log[first_line..].iter().all(|line| line.kind == ChangeKind::Put);
+            if has_only_puts && self.stamps.share(buffer, &self.meta) {
                 return;
             }
-            // The row of this stamp will remain after the folder has dropped the changes, so its size counts for the store.
+        }
+        let count = buffer.stamps.len();
+        self.stamps.add(buffer, &self.meta, user_id);
+        if is_short_lived && buffer.stamps.len() > count {
             self.meta.history.add(STAMP_ROW_BYTES);
         }
-        self.stamps.add(buffer, &self.meta, user_id);
     }
 
     /// Removes a lease without keys. If the lease belongs to a client session, the session ends too.
@@ -264,10 +245,8 @@ impl Tables {
         self.meta.time_ms = batch_ms;
         // The age of the history follows from stored times, so these must move along if the clock has jumped.
         let retention = self.timeline().retention();
-        self.meta.history.adapt_marks(before_ms, batch_ms, &retention);
-        self.settings.update(retention.history_bytes_max, |history, retention| {
-            history.adapt_marks(before_ms, batch_ms, retention);
-        });
+        let has_jumped = self.meta.history.adapt_marks(before_ms, batch_ms, &retention);
+        self.settings.folders.adapt_marks(before_ms, batch_ms, has_jumped.then_some(&retention));
     }
 
     /// Makes `next` the revision of the store. All histories record that the revisions in between do not exist.
@@ -276,38 +255,31 @@ impl Tables {
         assert!(last < next, "revisions only increase");
         self.meta.revision = next;
         self.meta.history.skip(last, next, time_ms);
-        // Skipping ignores the limits, so their size does not matter.
-        self.settings.update(u64::MAX, |history, _| history.skip(last, next, time_ms));
+        self.settings.folders.skip(last, next, time_ms);
     }
 
     /// Applies the limits of the history after a batch.
     pub(crate) fn expire_history(&mut self) {
         let Meta { revision, time_ms, .. } = self.meta;
         let retention = self.timeline().retention();
-        // The expendable folders may always take a part of the space, and the other keys get the remainder.
-        let remainder = self.settings.expendable.remainder_of(retention);
-        self.meta.history.advance(revision, time_ms, &remainder);
-        self.settings.update(retention.history_bytes_max, |history, retention| {
-            history.advance(revision, time_ms, retention)
-        });
-        // A prefix whose limits were removed keeps its own history until that of the store reaches back no further.
-        self.settings.forget_prefixes(self.meta.history.oldest());
-        self.update_sizes();
+        self.meta.history.advance(revision, time_ms, &retention);
+        self.settings.folders.expire(&mut self.meta, retention.history_bytes_max);
+        self.publish_sizes();
     }
 
     /// Returns the size of the readable history.
     pub(crate) fn history_bytes(&self) -> u64 {
-        let (readable_bytes, _total_bytes) = self.meta.history.sizes();
-        readable_bytes + self.settings.expendable.kept_bytes
+        self.settings.folders.total_bytes(&self.meta)
     }
 
-    /// Shortens the histories of the expendable folders to the space that the other keys leave. Then publishes the sizes
-    /// that count for etcd's quota of space, so that requests can read them without a lock.
+    /// Counts the sizes again after the store has dropped history outside of a log entry.
     pub(crate) fn update_sizes(&mut self) {
-        if self.settings.expendable.has_roots() {
-            let bytes_max = self.timeline().retention().history_bytes_max;
-            self.settings.fit_expendable(&self.meta.history, bytes_max);
-        }
+        self.settings.folders.follow(&self.meta.history);
+        self.publish_sizes();
+    }
+
+    /// Publishes the sizes that count for etcd's quota of space, so that requests can read them without a lock.
+    fn publish_sizes(&self) {
         if let Some(live) = self.space.live_bytes() {
             self.maintenance.current.set_sizes(live, self.history_bytes());
         }

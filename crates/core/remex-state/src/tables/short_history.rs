@@ -5,6 +5,7 @@ use remex_model::{Limits, SettingId};
 
 use super::Tables;
 use super::history::History;
+use super::meta::Meta;
 use crate::options::Retention;
 
 /// The history loses whole changes, so it can be smaller than its limit by the size of a large value.
@@ -15,6 +16,8 @@ const CHANGE_BYTES_MAX: u64 = 2 << 20;
 pub struct ShortHistory {
     /// The prefix with its own limits, or empty for the whole store.
     pub prefix: Bytes,
+    /// The folder that a limit of the whole store has shortened most. Empty for keys without a folder of their own.
+    pub folder: Bytes,
     /// The limit that ends the history.
     pub limit: HistoryLimit,
     /// Age of the oldest readable revision.
@@ -39,54 +42,72 @@ pub enum HistoryLimit {
 impl ShortHistory {
     /// Returns the short histories of the store, and of the prefixes that have their own age limit.
     pub(crate) fn find(tables: &Tables, now_ms: u64) -> Vec<Self> {
-        let Tables { meta, settings, space, .. } = tables;
-        let store = Bytes::new();
-        let huge_bytes = if meta.has_huge_values { Limits::HUGE_VALUE_BYTES_MAX } else { 0 };
-        let change_bytes_max = CHANGE_BYTES_MAX + huge_bytes as u64;
-        let histories = [(&store, &meta.history)].into_iter().chain(settings.histories());
-        let check = |(prefix, history): (&Bytes, &History)| {
-            let (own, space_bytes) = match prefix.is_empty() {
-                true => (space.retention, space.history_bytes_max()),
-                false => (Retention::UNLIMITED, u64::MAX),
-            };
-            let retention = settings.retention(prefix, own);
-            let (kept_ms, age_ms) = (history.age_ms(now_ms), retention.history_age_ms);
-            let has_age_limit = prefix.is_empty() || age_ms < u64::MAX;
-            if !has_age_limit || history.oldest().get() <= 1 || kept_ms >= age_ms {
-                return None;
+        let mut found = Vec::from_iter(Self::of_store(tables, now_ms));
+        for folder in tables.settings.folders.configured() {
+            if folder.limits.history_age_ms == u64::MAX || folder.is_displaced {
+                continue;
             }
-            let (bytes, revisions) = (retention.history_bytes_max, retention.revisions_max);
-            let history_bytes_max = match prefix.is_empty() {
-                true => tables.timeline().lasting_retention().history_bytes_max,
-                false => bytes,
+            let kept_bytes = folder.history.sizes().0;
+            let short =
+                Self::check(folder.history, kept_bytes, &folder.limits, &tables.meta, now_ms);
+            found.extend(short.map(|it| Self { prefix: folder.prefix.clone(), ..it }));
+        }
+        found
+    }
+
+    fn of_store(tables: &Tables, now_ms: u64) -> Option<Self> {
+        let Tables { meta, settings, space, .. } = tables;
+        let mut limits = settings.retention(space.retention);
+        let space_bytes = space.history_bytes_max();
+        limits.history_bytes_max = limits.history_bytes_max.min(space_bytes);
+        let check = |history| Self::check(history, tables.history_bytes(), &limits, meta, now_ms);
+        let displaced = settings.folders.most_displaced(&meta.history).and_then(|folder| {
+            Some(Self { folder: folder.prefix.clone(), ..check(folder.history)? })
+        });
+        let mut short = displaced.or_else(|| check(&meta.history))?;
+        if short.limit == HistoryLimit::Bytes(space_bytes) {
+            short.limit = match space.options.quota_bytes {
+                Some(quota) if space_bytes < space.history_disk_bytes => HistoryLimit::Quota(quota),
+                Some(_) | None => HistoryLimit::Disk(space_bytes),
             };
-            let enforced = Retention { history_bytes_max, ..retention };
-            let first = history.before(meta.revision, revisions.saturating_sub(1));
-            // A limit that was raised since it has removed history no longer counts.
-            let limit = match history.limiting_setting(meta.revision, now_ms, &enforced)? {
-                SettingId::HISTORY_REVISIONS if first >= history.oldest() => {
-                    HistoryLimit::Revisions(revisions)
-                }
-                SettingId::HISTORY_BYTES
-                    if has_reached(history, history_bytes_max, change_bytes_max) =>
-                {
-                    match space.options.quota_bytes {
-                        _ if bytes < space_bytes => HistoryLimit::Bytes(bytes),
-                        Some(quota) if space_bytes < space.history_disk_bytes => {
-                            HistoryLimit::Quota(quota)
-                        }
-                        Some(_) | None => HistoryLimit::Disk(space_bytes),
-                    }
-                }
-                _ => return None,
-            };
-            Some(Self { prefix: prefix.clone(), limit, kept_ms, age_ms })
+        }
+        Some(short)
+    }
+
+    /// `kept_bytes` is the size of all history that counts for the limits.
+    fn check(
+        history: &History,
+        kept_bytes: u64,
+        limits: &Retention,
+        meta: &Meta,
+        now_ms: u64,
+    ) -> Option<Self> {
+        let Retention { history_bytes_max, history_age_ms: age_ms, revisions_max } = *limits;
+        let kept_ms = history.age_ms(now_ms);
+        if history.oldest().get() <= 1 || kept_ms >= age_ms {
+            return None;
+        }
+        let first = history.before(meta.revision, revisions_max.saturating_sub(1));
+        // A limit that was raised since it has removed history no longer counts.
+        let limit = match history.limiting_setting(meta.revision, now_ms, limits)? {
+            SettingId::HISTORY_REVISIONS if first >= history.oldest() => {
+                HistoryLimit::Revisions(revisions_max)
+            }
+            SettingId::HISTORY_BYTES
+                if has_reached(history, kept_bytes, history_bytes_max, meta) =>
+            {
+                HistoryLimit::Bytes(history_bytes_max)
+            }
+            _ => return None,
         };
-        histories.filter_map(check).collect()
+        Some(Self { prefix: Bytes::new(), folder: Bytes::new(), limit, kept_ms, age_ms })
     }
 }
 
-fn has_reached(history: &History, bytes_max: u64, change_bytes_max: u64) -> bool {
-    let (kept, total) = history.sizes();
-    total > bytes_max && kept.saturating_add(bytes_max / 16 + change_bytes_max) > bytes_max
+fn has_reached(history: &History, kept_bytes: u64, bytes_max: u64, meta: &Meta) -> bool {
+    let huge_bytes = if meta.has_huge_values { Limits::HUGE_VALUE_BYTES_MAX } else { 0 };
+    let margin_bytes = bytes_max / 16 + CHANGE_BYTES_MAX + huge_bytes as u64;
+    let (readable_bytes, total_bytes) = history.sizes();
+    let dropped_bytes = total_bytes - readable_bytes;
+    kept_bytes.saturating_add(dropped_bytes.min(margin_bytes)) > bytes_max
 }

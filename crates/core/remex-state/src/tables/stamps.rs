@@ -20,7 +20,7 @@ use crate::layers::buffer::{Buffer, ChangeKind, Stamp};
 use crate::layers::record::StoredRecord;
 use crate::layers::{Layers, rows};
 
-/// A heartbeat can share a stamp that is younger than this.
+/// A put in a folder with a short history can share a stamp that is younger than this.
 const SHARED_AGE_MS: u64 = 1000;
 
 /// Size of the row of a stamp, as counted for retention.
@@ -121,14 +121,23 @@ pub(crate) fn time_of(
     layers: &Layers<impl Engine>,
     revision: Revision,
 ) -> Result<Option<u64>, Fatal> {
-    if let Some(stamp) = stamp_of(layers, revision)? {
+    let Some(stamp) = stamp_of(layers, revision)? else { return time_of_put(layers, revision) };
+    if stamp.first == revision || stamp.time_ms == 0 {
         return Ok(known(stamp.time_ms));
     }
-    let keys = ChangeLog(layers).stored_keys(revision)?;
-    let Some((key, _)) = keys.iter().find(|(_, kind)| *kind == ChangeKind::Put) else {
+    // The revision may share the stamp of an earlier log entry.
+    let shared = stamp.time_ms..stamp.time_ms.saturating_add(SHARED_AGE_MS);
+    let exact_ms = time_of_put(layers, revision)?.filter(|it| shared.contains(it));
+    Ok(exact_ms.or(Some(stamp.time_ms)))
+}
+
+/// Returns the time in a record that a revision has written, if that is still stored.
+fn time_of_put(layers: &Layers<impl Engine>, revision: Revision) -> Result<Option<u64>, Fatal> {
+    let lines = ChangeLog(layers).lines_at(revision)?;
+    let Some(put) = lines.iter().find(|line| line.kind == ChangeKind::Put) else {
         return Ok(None);
     };
-    let record = layers.get_without_value(key, Some(revision))?;
+    let record = layers.get_without_value(&put.key, Some(revision))?;
     Ok(record.filter(|it| it.mod_revision == revision).and_then(|it| known(it.time_ms)))
 }
 

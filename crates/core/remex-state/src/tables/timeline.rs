@@ -8,7 +8,6 @@
 
 use std::cmp::Ordering;
 
-use bytes::Bytes;
 use remex_model::{HistoryEnd, Key, KeyRange, List, Revision, SettingId};
 
 use super::forgotten::Forgotten;
@@ -35,7 +34,7 @@ pub(crate) struct Timeline<'a> {
 impl Timeline<'_> {
     /// Returns the limits that this node applies to the history of all keys.
     pub(crate) fn retention(&self) -> Retention {
-        let retention = self.settings.retention(&Bytes::new(), self.space.retention);
+        let retention = self.settings.retention(self.space.retention);
         let history_bytes_max = retention.history_bytes_max.min(self.space.history_bytes_max());
         // Auto-compaction also promises that younger revisions stay.
         let promised_ms = self.space.options.compaction_age.unwrap_or_default().as_millis();
@@ -44,14 +43,10 @@ impl Timeline<'_> {
         Retention { history_bytes_max, history_age_ms, ..retention }
     }
 
-    /// Returns [`Self::retention`] without the space that is reserved for expendable folders.
-    pub(super) fn lasting_retention(&self) -> Retention {
-        self.settings.expendable.remainder_of(self.retention())
-    }
-
     /// Returns the oldest revision at which all keys of a range are readable.
     pub(crate) fn oldest_in(&self, range: &KeyRange) -> Revision {
-        self.settings.oldest_in(range).unwrap_or_default().max(self.meta.history.oldest())
+        let limited = self.settings.folders.shortest_in(range).map(|it| it.history.oldest());
+        limited.unwrap_or_default().max(self.meta.history.oldest())
     }
 
     /// Returns the revision from which on a key is readable at every revision.
@@ -63,20 +58,23 @@ impl Timeline<'_> {
     pub(crate) fn history_end(&self, range: &KeyRange) -> HistoryEnd {
         let (revision, now_ms) = (self.meta.revision, self.meta.time_ms);
         let mut end = HistoryEnd::default();
-        let limited = self.settings.shortest_history_in(range);
-        let setting = match limited.filter(|(_, it)| it.oldest() > self.meta.history.oldest()) {
-            Some((prefix, history)) => {
-                // Without another cause, an expendable folder has ended for its size.
-                let (source, retention) = self.settings.retention_of_prefix(prefix, 0);
-                (end.revision, end.prefix) = (history.oldest(), source.cloned().map(Key::new));
-                history.limiting_setting(revision, now_ms, &retention)
+        let limited = self.settings.folders.shortest_in(range);
+        let setting = match limited.filter(|it| it.history.oldest() > self.meta.history.oldest()) {
+            Some(folder) if folder.is_displaced => {
+                end.revision = folder.history.oldest();
+                Some(SettingId::HISTORY_BYTES)
+            }
+            Some(folder) => {
+                end.revision = folder.history.oldest();
+                end.prefix = Some(Key::new(folder.source.clone()));
+                folder.history.limiting_setting(revision, now_ms, &folder.limits)
             }
             None => {
                 end.revision = self.meta.history.oldest();
-                self.meta.history.limiting_setting(revision, now_ms, &self.lasting_retention())
+                self.meta.history.limiting_setting(revision, now_ms, &self.retention())
             }
         };
-        let configured = self.settings.retention(&Bytes::new(), self.space.retention);
+        let configured = self.settings.retention(self.space.retention);
         let lacks_space =
             end.prefix.is_none() && self.space.history_bytes_max() < configured.history_bytes_max;
         let setting = setting.filter(|it| !(lacks_space && *it == SettingId::HISTORY_BYTES));

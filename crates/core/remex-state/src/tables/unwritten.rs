@@ -8,6 +8,7 @@ use remex_engine::{EngineError, RowSink};
 
 use super::audit::AuditIndex;
 use super::droppable::Droppable;
+use super::folders::PrefixLimits;
 use super::forgotten::Forgotten;
 use super::lease::LeaseRows;
 use super::meta::Meta;
@@ -15,7 +16,7 @@ use super::mirror::MirrorRows;
 use super::requests::RequestRows;
 use super::rules::StoredRules;
 use super::sessions::SessionRows;
-use super::settings::{PrefixLimits, SettingRows, oldest_of_key};
+use super::settings::SettingRows;
 use super::{Tables, change_log, lease_keys, stamps};
 use crate::layers::buffer::{Buffer, Chain, Version};
 use crate::layers::prefetch::prefetch;
@@ -61,7 +62,7 @@ impl Unwritten {
             backups: tables.backups.unwritten.take(),
             deletes: tables.deletes.unwritten.take(),
             mirror: tables.mirror.take_unwritten(),
-            prefix_limits: tables.settings.limits(),
+            prefix_limits: tables.prefix_limits(),
             forgotten: Arc::clone(&tables.forgotten.current),
             has_erasure: std::mem::take(&mut tables.forgotten.is_unwritten),
             droppable: Arc::clone(&tables.droppable),
@@ -111,7 +112,7 @@ impl Unwritten {
             stamps::fill(stamp, &mut value, sink.rows)?;
         }
         for (name, chain) in prefetched(&chains, |chain| chain.base.as_ref()) {
-            let limited = oldest_of_key(&self.prefix_limits, name).unwrap_or_default();
+            let limited = self.prefix_limits.oldest_of(name);
             let oldest = oldest.max(limited).max(self.forgotten.until(name));
             for (record, superseded) in chain.superseded().filter(|(_, by)| *by > oldest) {
                 rows::history_key(name, superseded, &mut key);

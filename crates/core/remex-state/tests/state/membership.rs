@@ -20,7 +20,7 @@ fn initial_members() -> Membership {
     Membership::initial([member(1), member(2), member(3)])
 }
 
-fn change(sequence: u64, changes: &[MemberChange]) -> Bytes {
+pub(crate) fn change(sequence: u64, changes: &[MemberChange]) -> Bytes {
     let id = ProposalId::new(1, sequence);
     Bytes::from(MembershipChange { id, changes: changes.to_vec() }.encode())
 }

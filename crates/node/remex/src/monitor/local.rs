@@ -167,7 +167,8 @@ fn short_history(short: &ShortHistory, name: &str) -> Finding {
     const SUGGESTED_BYTES_MIN: u64 = 1 << 30;
     let prefix = String::from_utf8_lossy(&short.prefix);
     let (subject, option) = match prefix.is_empty() {
-        true => ("The history".to_owned(), String::new()),
+        true if short.folder.is_empty() => ("The history".to_owned(), String::new()),
+        true => (format!("The history of {}", short.folder.escape_ascii()), String::new()),
         false => (format!("The history of {prefix}"), format!(" --prefix={}", quoted(&prefix))),
     };
     let (kept, age) = (rough_time(short.kept_ms), Unit::Milliseconds.describe(short.age_ms));
@@ -223,7 +224,13 @@ mod tests {
             (HistoryLimit::Quota(1), 1787, "remex tree"),
             (HistoryLimit::Disk(1), 7_200_000, "remex settings history-age 2h"),
         ] {
-            let short = ShortHistory { prefix: Bytes::new(), limit, kept_ms, age_ms: 86_400_000 };
+            let short = ShortHistory {
+                prefix: Bytes::new(),
+                folder: Bytes::new(),
+                limit,
+                kept_ms,
+                age_ms: 86_400_000,
+            };
             assert_eq!(short_history(&short, "n1").fix, fix);
         }
     }

@@ -10,8 +10,8 @@ use remex_model::{HistoryPosition, Key, KeyRange, ReadHistory, Revision};
 
 use crate::error::ReadError;
 use crate::state::State;
+use crate::tables::folders::PrefixLimits;
 use crate::tables::forgotten::Forgotten;
-use crate::tables::settings::{PrefixLimits, oldest_of_key};
 
 /// Maximum number of changes in a page.
 const LIMIT_MAX: usize = 10_000;
@@ -55,7 +55,7 @@ impl Selection {
             start,
             from: request.from.unwrap_or_default(),
             oldest: state.oldest_revision(),
-            prefixes: state.tables.settings.limits(),
+            prefixes: state.tables.prefix_limits(),
             forgotten: Arc::clone(forgotten),
             limit: request.limit.clamp(1, LIMIT_MAX),
             found: BTreeSet::new(),
@@ -72,7 +72,7 @@ impl Selection {
 
     /// Returns [`State::oldest_of`] at the start of the read.
     pub(super) fn oldest_of(&self, key: &[u8]) -> Revision {
-        let limited = oldest_of_key(&self.prefixes, key).unwrap_or_default();
+        let limited = self.prefixes.oldest_of(key);
         limited.max(self.oldest).max(self.forgotten.until(key))
     }
 

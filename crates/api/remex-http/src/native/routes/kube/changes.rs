@@ -3,6 +3,7 @@
 use axum::Extension;
 use http::StatusCode;
 use http::request::Parts;
+use remex_kube::Noted;
 use remex_kube::changes::{self, Folded, LogEntry, ObjectChange, Request, RowOptions};
 use remex_model::{Error, Revision};
 use remex_ops::Call;
@@ -133,13 +134,13 @@ pub(crate) async fn log(Extension(call): Extension<Call>, parts: Parts) -> Handl
     let moments = (moment(&query, "since")?, moment(&query, "until")?);
     let cursor = query.text("cursor").map(cursor::parse_log).transpose()?;
     let (request, is_pretty) = (parse_request(&call, &query)?, query.flag("pretty")?);
-    let page = Box::pin(changes::log(&call, &request, moments, cursor)).await?;
+    let Noted { page, notes } = Box::pin(changes::log(&call, &request, moments, cursor)).await?;
     let body = LogBody {
         revision: page.revision.get(),
         end: end_body(&call, page.end.as_ref()).await,
         items: page.entries.iter().map(EntryBody::from).collect(),
         next: page.next.map(cursor::format_log),
-        notes: page.notes.into_iter().collect(),
+        notes: notes.iter().map(String::as_str).collect(),
     };
     Ok(response::json(StatusCode::OK, &body, is_pretty))
 }
@@ -157,7 +158,7 @@ pub(crate) async fn diff(Extension(call): Extension<Call>, parts: Parts) -> Hand
         end: end_body(&call, page.end.as_ref()).await,
         items: page.changes.iter().map(ChangeBody::from).collect(),
         next: page.next.map(cursor::format_diff),
-        notes: page.notes.into_iter().collect(),
+        notes: page.notes.iter().map(String::as_str).collect(),
     };
     Ok(response::json(StatusCode::OK, &body, is_pretty))
 }

@@ -39,6 +39,9 @@ pub(crate) struct ObjectPageBody<'a> {
     items: Vec<DecodedObjectBody<'a>>,
     /// The cursor of the next page.
     next: Option<String>,
+    /// Names the kinds that are left out, because only the others still have the revision.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    notes: Vec<&'a str>,
 }
 
 #[derive(Debug, Serialize)]
@@ -92,8 +95,13 @@ pub(crate) async fn get(Extension(call): Extension<Call>, parts: Parts) -> Handl
     let order = List::default().order;
     let cursor = page.next.map(|after| Cursor { revision, count: None, range, order, after });
     let items = page.objects.iter().map(DecodedObjectBody::from).collect();
-    let body =
-        ObjectPageBody { revision: revision.get(), items, next: cursor.map(|it| it.to_text()) };
+    let notes = page.notes.iter().map(String::as_str).collect();
+    let body = ObjectPageBody {
+        revision: revision.get(),
+        items,
+        next: cursor.map(|it| it.to_text()),
+        notes,
+    };
     Ok(response::json(StatusCode::OK, &body, is_pretty))
 }
 
@@ -128,7 +136,12 @@ async fn parse_request(call: &Call, query: &Query<'_>) -> Result<(read::Request,
         read.at = Some(cursor.revision);
         read.after = Some(cursor.after);
     } else if let Some(moment) = request::moment(query, "at")? {
-        let lasting = if has_kinds { read.selection.lasting_range() } else { range.clone() };
+        let has_several = read.selection.parts.len() > 1;
+        let lasting = if has_several {
+            read.selection.longest_history(call).await?.key
+        } else {
+            range.clone()
+        };
         read.at = Some(history::resolve(call, &lasting, moment, consistency).await?);
     }
     Ok((read, range))

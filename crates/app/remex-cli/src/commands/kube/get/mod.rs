@@ -2,6 +2,8 @@
 
 mod table;
 
+use std::collections::BTreeSet;
+
 use clap::Args;
 use remex_client::{KubeGet, KubeObjectPage, KubeObjects, Moment};
 use remex_kube::{Registry, to_yaml};
@@ -64,6 +66,7 @@ impl Get {
         if is_list && matches!(format, Format::Yaml | Format::Json) {
             output::write(format_end(printed.count == 0, format).as_bytes())?;
         }
+        printed.notes.iter().for_each(|note| globals.note(note));
         if printed.is_masked && !matches!(format, Format::Table | Format::Name) {
             globals.note("the values of Secrets are masked; to see them, add --show-secrets");
         } else if printed.count == 0 && !self.scope.all_namespaces {
@@ -122,6 +125,7 @@ impl Get {
                 printed.count += 1;
                 printed.is_masked |= item.masked;
             }
+            printed.notes.extend(page.notes);
             get.cursor = page.next;
             if get.cursor.is_none() {
                 output::write(tables.take().as_bytes())?;
@@ -135,6 +139,7 @@ impl Get {
 struct Printed {
     count: usize,
     is_masked: bool,
+    notes: BTreeSet<String>,
 }
 
 fn explain(error: remex_client::Error, objects: &KubeObjects, globals: &Globals) -> Failure {

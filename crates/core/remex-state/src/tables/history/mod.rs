@@ -26,6 +26,9 @@ use crate::options::Retention;
 /// limit.
 const STEPS: u64 = 1024;
 
+/// A small folder gets a mark whenever this fraction of its history (1/8) has none.
+const FOLDER_STEPS: u64 = 8;
+
 /// One log entry increases the age of the history by at most the age limit divided by this number.
 /// With a limit of one day, that is 11 minutes. A higher number would tolerate more clock jumps,
 /// but an idle cluster would need more entries to let its history expire.
@@ -60,12 +63,20 @@ impl Mark {
     }
 }
 
+/// The history between two marks.
+pub(crate) struct Step {
+    pub(crate) end: Revision,
+    pub(crate) bytes: u64,
+}
+
 /// What has last raised the oldest readable revision. It is not stored, so it does not count for equality.
 #[derive(Clone, Copy, Debug, Default, Eq)]
 enum Cause {
     #[default]
     Unknown,
     Limit(SettingId),
+    /// The size limit that all folders share.
+    Displaced,
     /// For example a full disk, or an import.
     Other,
 }
@@ -106,6 +117,34 @@ impl History {
         }
     }
 
+    /// Returns an empty history with the same oldest revision, for a folder without limits of its own.
+    pub(crate) fn without_marks(&self) -> Self {
+        Self { oldest: Mark { bytes: 0, ..self.oldest }, cause: self.cause, ..Self::default() }
+    }
+
+    /// Adds the times and the gaps of the store, which the limits of age and revisions need.
+    pub(crate) fn add_marks_of(&mut self, store: &Self) {
+        let is_only_own = |own: &&Mark| {
+            store.marks.binary_search_by_key(&own.revision, |it| it.revision).is_err()
+        };
+        let mut marks: Vec<Mark> = self.marks.iter().filter(is_only_own).copied().collect();
+        for mark in store.marks.iter().filter(|mark| mark.revision > self.oldest()) {
+            marks.push(Mark { bytes: self.bytes_through(mark.revision), ..*mark });
+        }
+        marks.sort_by_key(|mark| mark.revision);
+        self.marks = marks.into();
+        self.gaps = store.gaps.iter().filter(|(_, next)| *next > self.oldest()).copied().collect();
+    }
+
+    /// Returns whether the size limit that all folders share has ended the history. `None` after a restart.
+    pub(crate) fn is_displaced(&self) -> Option<bool> {
+        match self.cause {
+            Cause::Unknown => None,
+            Cause::Displaced => Some(true),
+            Cause::Limit(_) | Cause::Other => Some(false),
+        }
+    }
+
     /// Returns the oldest readable revision.
     pub(crate) fn oldest(&self) -> Revision {
         self.oldest.revision
@@ -120,6 +159,7 @@ impl History {
     ) -> Option<SettingId> {
         match self.cause {
             Cause::Limit(setting) => return Some(setting),
+            Cause::Displaced => return Some(SettingId::HISTORY_BYTES),
             Cause::Other => return None,
             Cause::Unknown => {}
         }
@@ -187,14 +227,18 @@ impl History {
         self.marks.range(..end).next_back().unwrap_or(&self.oldest)
     }
 
-    /// Returns the first marked revision before which at least the fraction `1 / part` of the readable history lies.
-    pub(crate) fn end_of_oldest(&self, part: u64) -> Option<Revision> {
-        let readable_bytes = self.sizes().0;
-        let kept_bytes = readable_bytes - readable_bytes.div_ceil(part.max(1));
-        self.marks
-            .iter()
-            .find(|mark| self.bytes - mark.bytes <= kept_bytes)
-            .map(|mark| mark.revision)
+    /// Returns the parts of the readable history that end with a mark, oldest first.
+    pub(crate) fn steps(&self) -> impl Iterator<Item = Step> {
+        let starts = [&self.oldest].into_iter().chain(&self.marks);
+        starts.zip(&self.marks).map(|(start, end)| Step {
+            end: end.revision,
+            bytes: end.bytes.saturating_sub(start.bytes),
+        })
+    }
+
+    /// Returns the time up to which [`Self::shrink`] would drop the history.
+    pub(crate) fn first_mark_ms(&self) -> Option<u64> {
+        self.marks.front().map(|mark| mark.time_ms)
     }
 
     pub(crate) fn has_gaps(&self) -> bool {
@@ -234,16 +278,21 @@ impl History {
 
     /// Adds the size of a change to the size of the history.
     pub(crate) fn add(&mut self, bytes: usize) {
-        self.bytes += bytes as u64;
+        self.bytes = self.bytes.saturating_add(bytes as u64);
     }
 
     /// Moves the stored times of older revisions if the clock has jumped. `before_ms` and `now_ms`
-    /// are the times in the previous and in the new log entry.
-    pub(crate) fn adapt_marks(&mut self, before_ms: u64, now_ms: u64, retention: &Retention) {
+    /// are the times in the previous and in the new log entry. Returns whether it has jumped.
+    pub(crate) fn adapt_marks(
+        &mut self,
+        before_ms: u64,
+        now_ms: u64,
+        retention: &Retention,
+    ) -> bool {
         let passed_ms = now_ms.saturating_sub(before_ms);
         let aged_ms = passed_ms.min(age_step_ms(retention));
         if now_ms >= before_ms && aged_ms == passed_ms {
-            return;
+            return false;
         }
         // The history stores the time of a revision only at intervals. The time of the oldest
         // readable revision only decides when the next interval ends.
@@ -252,6 +301,7 @@ impl History {
             let age_ms = before_ms.saturating_sub(mark.time_ms) + aged_ms;
             mark.time_ms = now_ms.saturating_sub(age_ms);
         }
+        true
     }
 
     /// Updates the oldest readable revision after an entry was applied.
@@ -284,11 +334,42 @@ impl History {
         self.drop_for(Cause::Other, revision);
     }
 
-    /// Drops the history up to its first mark, because of the size limit. Returns false if it has no mark.
-    pub(crate) fn shrink(&mut self) -> bool {
-        let Some(&mark) = self.marks.front() else { return false };
-        self.drop_for(Cause::Limit(SettingId::HISTORY_BYTES), mark.revision);
-        true
+    /// Adds a mark to a folder that has grown enough. `bytes_max` is the size limit of the store.
+    pub(crate) fn mark_size(&mut self, revision: Revision, time_ms: u64, bytes_max: u64) {
+        let last = self.marks.back().unwrap_or(&self.oldest);
+        let step_bytes = (bytes_max / STEPS).min(self.sizes().0 / FOLDER_STEPS);
+        if self.bytes - last.bytes > step_bytes && revision > last.revision {
+            self.marks.push_back(Mark { revision, time_ms, bytes: self.bytes });
+        }
+    }
+
+    /// Records that no change is readable.
+    pub(crate) fn clear_size(&mut self) {
+        if self.oldest.bytes < self.bytes {
+            self.oldest.bytes = self.bytes;
+            self.marks.iter_mut().for_each(|mark| mark.bytes = self.bytes);
+        }
+    }
+
+    /// Drops the history up to its first mark, or all of it if it has none, and returns the freed size. `is_shared` tells
+    /// whether the size limit of the store is the cause, or that of a prefix.
+    pub(crate) fn shrink(&mut self, newest: Revision, now_ms: u64, is_shared: bool) -> u64 {
+        let start_bytes = self.oldest.bytes;
+        match self.marks.front() {
+            Some(mark) => self.drop_before(mark.revision),
+            None => self.drop_all(newest, now_ms),
+        }
+        self.cause =
+            if is_shared { Cause::Displaced } else { Cause::Limit(SettingId::HISTORY_BYTES) };
+        self.oldest.bytes.saturating_sub(start_bytes)
+    }
+
+    /// Ends the history of the store where that of a folder ends.
+    pub(crate) fn displace_like(&mut self, folder: &Self) {
+        if folder.oldest() > self.oldest() {
+            self.drop_for(Cause::Displaced, folder.oldest());
+            self.oldest.time_ms = self.oldest.time_ms.max(folder.oldest.time_ms);
+        }
     }
 
     fn drop_for(&mut self, cause: Cause, revision: Revision) {
@@ -334,138 +415,4 @@ impl History {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn history_older_than_the_limit_expires() {
-        let retention = Retention { history_age_ms: 10_240, ..Retention::UNLIMITED };
-        let mut history = History::new(Revision(1));
-        for step in 1..=2000 {
-            history.advance(Revision(1 + step), step * 100, &retention);
-            let expected = step.saturating_sub(102) + 1;
-            assert!(history.oldest().get().abs_diff(expected) <= 1, "step {step}: {history:?}");
-        }
-        assert!(history.marks.len() <= 104);
-    }
-
-    #[test]
-    fn history_above_the_size_limit_expires() {
-        let retention = Retention { history_bytes_max: 102_400, ..Retention::UNLIMITED };
-        let mut history = History::new(Revision(1));
-        for step in 1..=10_000_u64 {
-            history.add(70);
-            history.advance(Revision(1 + step), 5, &retention);
-            let kept = history.bytes - history.oldest.bytes;
-            assert!(kept <= 102_400, "step {step} keeps {kept}");
-            assert!(step < 1463 || kept >= 102_400 - 300, "step {step} keeps only {kept}");
-        }
-        assert!(history.marks.len() <= 1026);
-    }
-
-    #[test]
-    fn new_limit_keeps_its_number_of_revisions() {
-        let mut history = History::new(Revision(1));
-        for revision in 2..=2000 {
-            history.advance(Revision(revision), 0, &Retention::default());
-        }
-        let retention = Retention { revisions_max: 1000, ..Retention::default() };
-        history.advance(Revision(2000), 0, &retention);
-        assert_eq!(history.oldest(), Revision(1001));
-    }
-
-    /// Returns a history with the revisions 1 to 10, 1000 to 1002, 5000, and 9000.
-    fn with_gaps() -> History {
-        let mut history = History::new(Revision(1));
-        for (last, next) in [(10, 1000), (1002, 5000), (5000, 9000)] {
-            history.skip(Revision(last), Revision(next), 0);
-        }
-        history
-    }
-
-    #[test]
-    fn gaps_do_not_count_as_revisions_and_survive_encoding() {
-        let mut history = with_gaps();
-        let retention = Retention { revisions_max: 5, ..Retention::UNLIMITED };
-        for (revision, oldest) in (9000..).zip([8, 9, 10, 1001, 1002, 9001]) {
-            history.advance(Revision(revision), 0, &retention);
-            assert_eq!(history.oldest(), Revision(oldest), "at {revision}");
-            let mut row = Vec::new();
-            history.encode(&mut Encoder::new(&mut row));
-            assert_eq!(History::decode(&mut Decoder::new(row.into())).unwrap(), history);
-        }
-        assert!(!history.has_gaps());
-    }
-
-    #[test]
-    fn history_before_a_gap_expires_with_its_age() {
-        let mut history = with_gaps();
-        let retention = Retention { history_age_ms: 100, ..Retention::UNLIMITED };
-        history.advance(Revision(9001), 99, &retention);
-        assert_eq!(history.oldest(), Revision(1));
-        let ends = [10, 11, 999, 1000, 5001].map(|it| history.end_of_gap(Revision(it)));
-        assert_eq!(
-            ends,
-            [None, Some(1000), Some(1000), None, Some(9000)].map(|it| it.map(Revision))
-        );
-        history.advance(Revision(9002), 100, &retention);
-        assert_eq!((history.oldest(), history.has_gaps()), (Revision(9000), false));
-    }
-
-    const DAY_MS: u64 = 24 * 60 * 60 * 1000;
-
-    /// Applies one log entry for each time in `times_ms`. Returns the oldest readable revision
-    /// after the last entry.
-    fn oldest_after(times_ms: impl IntoIterator<Item = u64>) -> Revision {
-        let retention = Retention { history_age_ms: DAY_MS, ..Retention::UNLIMITED };
-        let (mut history, mut before_ms, mut revision) = (History::new(Revision(1)), 0, 1);
-        for now_ms in times_ms {
-            revision += 1;
-            history.adapt_marks(before_ms, now_ms, &retention);
-            history.advance(Revision(revision), now_ms, &retention);
-            before_ms = now_ms;
-        }
-        history.oldest()
-    }
-
-    /// Returns the times of `count` entries, one per minute.
-    fn minutes(start_ms: u64, count: u64) -> impl Iterator<Item = u64> {
-        (0..count).map(move |minute| start_ms + minute * 60_000)
-    }
-
-    #[test]
-    fn clock_jump_drops_no_history() {
-        let now_ms = 20_000 * DAY_MS;
-        let hour = |start_ms| minutes(start_ms, 60);
-        let jump = hour(now_ms).chain(hour(now_ms + 3 * DAY_MS)).chain(hour(now_ms + DAY_MS / 8));
-        assert_eq!(oldest_after(jump), Revision(1), "the clock jumps by three days and back");
-        for wrong_ms in [0, 50_000 * DAY_MS] {
-            let corrected = hour(wrong_ms).chain(hour(now_ms));
-            assert_eq!(
-                oldest_after(corrected),
-                Revision(1),
-                "the clock was corrected from {wrong_ms}"
-            );
-        }
-        let two_leaders = (0..20).flat_map(|term| hour(now_ms + term % 2 * 3 * DAY_MS).take(30));
-        assert_eq!(oldest_after(two_leaders), Revision(1), "two leaders have different clocks");
-    }
-
-    #[test]
-    fn history_before_a_clock_jump_still_expires() {
-        let now_ms = 20_000 * DAY_MS;
-        let day_after = minutes(now_ms, 60).chain(minutes(now_ms + 7 * DAY_MS, 24 * 60 + 10));
-        let oldest = oldest_after(day_after).get();
-        assert!((60..90).contains(&oldest), "{oldest}: entries before the jump are a day old");
-    }
-
-    #[test]
-    fn retention_of_zero_keeps_the_current_revision() {
-        let retention =
-            Retention { history_bytes_max: 0, history_age_ms: 0, ..Retention::UNLIMITED };
-        let mut history = History::new(Revision(1));
-        history.add(1);
-        history.advance(Revision(2), 1000, &retention);
-        assert_eq!(history.oldest(), Revision(2));
-    }
-}
+mod tests;

@@ -181,8 +181,7 @@ impl Coverage {
 
 /// Names the resource of a range that is one object or one folder.
 fn name_resource(registry: &Registry, range: &KeyRange) -> Option<String> {
-    let any_object = Key::new([&range.start[..], b"x"].concat());
-    let resource = registry.parse(&any_object)?.resource;
+    let resource = registry.resource_of(range)?;
     // In lower case, these would be the nodes of Remex.
     Some(if resource.is("", "nodes") { "Nodes".to_owned() } else { resource.to_string() })
 }

@@ -68,6 +68,12 @@ impl Registry {
         })
     }
 
+    /// Returns the resource of a range that is one object or one folder.
+    pub(crate) fn resource_of(&self, range: &KeyRange) -> Option<Resource> {
+        let any_object = Key::new([&range.start[..], b"x"].concat());
+        Some(self.parse(&any_object)?.resource)
+    }
+
     fn path(&self, resource: &Resource, namespace: Option<&str>) -> String {
         let namespace = namespace.map(|name| format!("{name}/")).unwrap_or_default();
         format!("{}{}/{namespace}", self.prefix, resource.folder())

@@ -256,8 +256,11 @@ impl Undo {
             }
         };
         check_selection(&selection)?;
-        let range = history_range(&selection);
+        let mut range = history_range(&selection);
         let newest = newest_revision(call, range.clone()).await?;
+        if selection.parts.len() > 1 {
+            range = selection.longest_history(call).await?.key;
+        }
         let to = match &self.target {
             // The revisions of a backup need not exist in this store.
             Target::Backup { to, .. } => *to,
@@ -348,7 +351,7 @@ fn check_selection(selection: &Selection) -> Result<(), Error> {
 
 /// Returns a range whose history is as long as that of the objects. That of the whole registry is shorter, because of events.
 fn history_range(selection: &Selection) -> KeyRange {
-    if let Some(part) = selection.parts.first().filter(|part| !part.is_implied) {
+    if let Some(part) = selection.parts.first() {
         return part.range(&selection.registry);
     }
     let namespace = selection.namespace.as_deref().unwrap_or("default");

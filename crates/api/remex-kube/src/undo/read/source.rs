@@ -110,9 +110,8 @@ impl<'a> Source<'a> {
             ranges = ranges.iter().flat_map(|range| registry.lasting(range)).collect();
         }
         let to_folder = |range: KeyRange| {
-            let example = Key::new([&range.start[..], b"name"].concat());
-            let id = registry.parse(&example).filter(|_| matches!(self, Self::Store(_)));
-            Folder { resource: id.map(|id| id.resource), range }
+            let resource = registry.resource_of(&range).filter(|_| matches!(self, Self::Store(_)));
+            Folder { resource, range }
         };
         Ok(ranges.into_iter().map(to_folder).collect())
     }

@@ -83,6 +83,8 @@ def judge(trial: Trial) -> None:
             use_shop(api)
         with trial.check("the undo is audited, and can be undone"):
             expect(remex(cluster, "audit", "--output=json").count('"kube.undo"'), 3)
+            # The way back would refuse to delete a Deployment with a later change.
+            api.kubectl("scale", "-n", "shop", "deployment/web-0", f"--replicas={REPLICAS}")
             undo(cluster, str(result["entry"]), "ns,pvc", f"--wait={WAIT_SECONDS_MAX}s")
             expect(api.status_of("GET", SHOP), 404)
             expect(read_uids(api, f"{SHOP}/configmaps", f"{SHOP_APPS}/deployments"), set())

@@ -253,21 +253,23 @@ async fn find_operation(
         // The names differ only in their numbers, and Helm works on the highest one.
         let Some(id) = records.iter().max_by_key(|id| (id.name.len(), &id.name)) else { continue };
         let Some(record) = reader.read(id, at).await? else { continue };
-        let start = record.record.mod_revision;
-        let end = find_next_change(reader, &record).await?;
-        let status = record.labels["status"].as_str().unwrap_or_default();
-        let is_pending = status.starts_with("pending-") || status == "uninstalling";
-        if is_pending && let Some(end) = end {
+        if is_pending(&record) {
+            let Some(end) = find_end(reader, &record).await? else { return Ok(Operation::Unknown) };
             refuse_later_operation(reader, release, &records).await?;
-            return Ok(Operation::Known { start, end });
+            return Ok(Operation::Known { start: find_start(reader, &record).await?, end });
         }
         // Of an encrypted record, only the writes are visible. One that is created, completed and never touched again has two.
-        let is_at_rest = record.record.version == 2 && end.is_none();
-        if is_pending || (!record.is_readable() && !is_at_rest) {
+        let is_at_rest = record.record.version == 2 && find_end(reader, &record).await?.is_none();
+        if !record.is_readable() && !is_at_rest {
             operation = Operation::Unknown;
         }
     }
     Ok(operation)
+}
+
+fn is_pending(record: &Version) -> bool {
+    let status = record.labels["status"].as_str().unwrap_or_default();
+    status.starts_with("pending-") || status == "uninstalling"
 }
 
 /// An encrypted object can belong to any release in its namespace.
@@ -286,19 +288,29 @@ async fn refuse_during_helm(
     Ok(())
 }
 
-/// Returns the revision that has replaced a version.
-async fn find_next_change(
-    reader: &Reader<'_>,
-    version: &Version,
-) -> Result<Option<Revision>, Error> {
-    let key = reader.registry.key(&version.id);
-    let mut next = None;
-    while let Some(change) = reader.source.last_change(&key, next.map_or(reader.at, before)).await?
-        && change.revision > version.record.mod_revision
-    {
-        next = Some(change.revision);
+/// Returns the revision at which a record became pending. Helm writes it again for each hook.
+async fn find_start(reader: &Reader<'_>, record: &Version) -> Result<Revision, Error> {
+    let mut start = record.record.mod_revision;
+    while let Some(earlier) = reader.read(&record.id, before(start)).await?.filter(is_pending) {
+        start = earlier.record.mod_revision;
     }
-    Ok(next)
+    Ok(start)
+}
+
+/// Returns the first later change of a record after which it is not pending.
+async fn find_end(reader: &Reader<'_>, record: &Version) -> Result<Option<Revision>, Error> {
+    let key = reader.registry.key(&record.id);
+    let mut end = None;
+    let mut at = reader.at;
+    while let Some(change) = reader.source.last_change(&key, at).await?
+        && change.revision > record.record.mod_revision
+    {
+        if !reader.read(&record.id, change.revision).await?.as_ref().is_some_and(is_pending) {
+            end = Some(change.revision);
+        }
+        at = before(change.revision);
+    }
+    Ok(end)
 }
 
 /// Fails if the release has gained a record since it had the `earlier` ones. Helm cannot lose a version in the middle.

@@ -24,6 +24,7 @@ const SENTENCES_MAX: usize = 100;
 pub(super) enum Warning {
     Rewound,
     ChangedSince,
+    Merged,
     DeletesContainer,
     DeletesClaim,
     DropsStoredVersion,
@@ -124,6 +125,9 @@ impl Warning {
             }
             Self::LongSeries => {
                 "belongs to a longer series of deletions than is named here; remex kube log -A --deleted lists them all"
+            }
+            Self::Merged => {
+                "keeps its later changes, and only --manifests would let the API server validate this combination"
             }
             Self::Volume => {
                 "no store can bring back the contents of a volume; check that the storage still exists"
@@ -241,7 +245,9 @@ impl Warning {
         match change.role() {
             _ if change.is_doomed => vec![],
             Role::Namespace | Role::Definition => vec![],
-            Role::Volume if version.is_erased_with_claim => vec![Self::Volume, Self::ErasedVolume],
+            Role::Volume if version.is_erased_with_claim && change.current.is_none() => {
+                vec![Self::Volume, Self::ErasedVolume]
+            }
             Role::Claim | Role::Volume => vec![Self::Volume],
             // It has finished, so it does not run again.
             Role::Pod | Role::Job if version.outcome.is_some() => vec![],

@@ -79,6 +79,8 @@ pub(in crate::undo) struct Version {
     /// Whether it has a `deletionTimestamp`.
     pub(in crate::undo) is_deleting: bool,
     pub(in crate::undo) has_finalizers: bool,
+    /// Whether it holds data, or its chart tells Helm never to delete it.
+    pub(in crate::undo) is_precious: bool,
     /// Whether its deletion must wait for a controller or a kubelet.
     pub(in crate::undo) needs_cleanup: bool,
     /// Whether Kubernetes creates it again after a deletion.
@@ -131,6 +133,8 @@ impl Version {
             uid: text(&metadata["uid"]),
             identity: text(&metadata["uid"]).as_deref().map(Identity::of),
             labels: labels(metadata),
+            is_precious: role.holds_data()
+                || metadata["annotations"]["helm.sh/resource-policy"] == "keep",
             needs_cleanup: needs_cleanup(role, json),
             selector_items: count_items(&spec["selector"]),
             release: Release::of(&id, json),

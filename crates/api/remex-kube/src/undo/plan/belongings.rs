@@ -45,6 +45,10 @@ impl Planner<'_> {
             // An owner without a namespace can have dependents anywhere. That search is worth its cost only for a deletion, or
             // for the resource of an operator.
             let is_likely_owner = change.id.namespace.is_some() || change.id.resource.is_custom();
+            // The webhooks that call a Service have no namespace.
+            if change.role() == Role::Service && change.ends_object() {
+                namespaces.insert(None);
+            }
             if change.ends_object() || (change.current.is_none() && is_likely_owner) {
                 namespaces.insert(change.id.namespace.clone());
             }

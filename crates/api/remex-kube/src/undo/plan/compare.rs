@@ -32,7 +32,18 @@ impl Planner<'_> {
             // What the undo adds for the objects of an entry is deleted, so it has no later changes.
             _ => Some(self.read(id).await?),
         };
-        let Some(sides) = sides else { return Ok(()) };
+        let Some(mut sides) = sides else { return Ok(()) };
+        // A user who only wants an object back keeps what was done during its deletion, such as the policy `Retain` for a volume.
+        let is_only_wanted_back =
+            self.goal.entry.is_some() || self.goal.options.restores_only || reason.is_some();
+        if is_only_wanted_back
+            && let (Some(current), Some(earlier)) = (sides.current.clone(), sides.earlier.clone())
+            && current.is_deleting
+            && current.is_same_object(&earlier)
+            && let Some(revived) = compute(move || without_deletion(&current, &earlier)).await?
+        {
+            sides.earlier = Some(Arc::new(revived));
+        }
         if let Some(earlier) = &sides.earlier
             && earlier.is_deleting
             && self.earlier.skips_deletions
@@ -231,6 +242,24 @@ impl Planner<'_> {
             self.current.all(Resource::new("apps", "statefulsets"), id.namespace.clone()).await?;
         Ok(sets.iter().any(|set| set.replica_of_claim(id).is_some()))
     }
+}
+
+/// Returns `current` with the earlier values of the fields that Kubernetes changes during a deletion.
+fn without_deletion(current: &Version, earlier: &Version) -> Option<Version> {
+    let mut draft = Draft::open(current.bytes())?;
+    let intact = Draft::open(earlier.bytes()).filter(|intact| draft.has_encoding_of(intact))?;
+    for name in [
+        "deletionTimestamp",
+        "deletionGracePeriodSeconds",
+        "finalizers",
+        "ownerReferences",
+        "generation",
+    ] {
+        draft.copy(&["metadata", name], &intact);
+    }
+    draft.copy(&["spec", "finalizers"], &intact);
+    draft.copy(&["status"], &intact);
+    Some(earlier.with_bytes(draft.to_bytes()))
 }
 
 /// Returns `earlier` as a version of the object that has its name now.

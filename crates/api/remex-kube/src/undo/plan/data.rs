@@ -5,13 +5,14 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::Arc;
 
 use remex_model::Error;
 use remex_ops::compute;
 use serde_json::Value;
 
 use super::{Planner, Sides};
-use crate::undo::facts::{Role, Version};
+use crate::undo::facts::{Role, Version, sibling};
 use crate::undo::read::survey::Survey;
 use crate::undo::warnings::Warning;
 use crate::undo::{Action, Change};
@@ -32,8 +33,7 @@ impl Planner<'_> {
 
     async fn find_danger(&mut self, change: &Change) -> Result<Option<&'static str>, Error> {
         let version = change.version();
-        if change.ends_object() && change.role().holds_data() && !self.is_kind_requested(&change.id)
-        {
+        if change.ends_object() && version.is_precious && !self.is_kind_requested(&change.id) {
             return Ok(Some(
                 "its deletion could destroy data, and you have not selected it by its kind or name",
             ));
@@ -70,7 +70,11 @@ impl Planner<'_> {
         {
             return Ok(Some("another claim uses it now"));
         }
-        if !wanted.is_erased_with_claim || wanted.binding.is_none() {
+        let is_as_now = change
+            .current
+            .as_ref()
+            .is_some_and(|it| it.is_erased_with_claim && it.binding == wanted.binding);
+        if is_as_now || !wanted.is_erased_with_claim || wanted.binding.is_none() {
             return Ok(None);
         }
         // An existing volume stays `Released` for a while after its claim has returned, and a provisioner erases it in this state.
@@ -102,7 +106,7 @@ impl Planner<'_> {
                 && let Sides { current: Some(now), earlier: Some(then) } =
                     self.read(&sketch.id).await?
                 && now.uid != then.uid
-                && then.may_own_secrets()
+                && (then.id.resource.is_custom() || then.role() == Role::ServiceAccount)
             {
                 return Ok(true);
             }
@@ -133,15 +137,22 @@ impl Planner<'_> {
 
     /// A StatefulSet can have a policy that deletes the claims of the replicas that it loses.
     async fn add_released_claims(&mut self, change: Change) -> Result<(), Error> {
-        let Some(current) = change.current.clone() else { return Ok(()) };
+        let set = Arc::clone(change.version());
         let Some(replicas) = compute(move || Replicas::if_claims_follow(&change)).await? else {
             return Ok(());
         };
         let claims = Resource::new("", "persistentvolumeclaims");
-        for claim in self.current.all(claims, current.id.namespace.clone()).await? {
-            let Some(number) = current.replica_of_claim(&claim.id) else { continue };
-            if replicas.now.contains(&number) && !replicas.afterward.contains(&number) {
-                self.add_consequence(&current.id, &claim.id).await?;
+        for claim in self.current.all(claims, set.id.namespace.clone()).await? {
+            let Some(number) =
+                set.replica_of_claim(&claim.id).filter(|it| !replicas.afterward.contains(it))
+            else {
+                continue;
+            };
+            // A restored StatefulSet adopts the Pods that have outlived it, and then scales them away.
+            let pod =
+                ObjectId { name: format!("{}-{number}", set.id.name), ..sibling(&set.id, "pods") };
+            if replicas.now.contains(&number) || self.current.get(&pod).await?.is_some() {
+                self.add_consequence(&set.id, &claim.id).await?;
             }
         }
         Ok(())
@@ -161,7 +172,7 @@ impl Planner<'_> {
         }
         let neighbors = self.neighbors().await?;
         self.keep_owners_of_unseen(&neighbors);
-        self.name_remaining_users(&neighbors);
+        self.keep_used(&neighbors);
         for sketch in neighbors.dependents(causes.keys().cloned().collect()) {
             let all_causes: Option<Vec<&ObjectId>> =
                 sketch.owners.iter().map(|owner| causes.get(owner)).collect();
@@ -216,18 +227,30 @@ impl Planner<'_> {
         }
     }
 
-    fn name_remaining_users(&mut self, neighbors: &Survey) {
-        let workloads = neighbors
-            .sketches
-            .iter()
-            .filter(|it| Role::of(&it.id.resource).is_workload() && !it.is_derived);
-        for user in workloads.filter(|it| !self.changes.contains_key(&it.id)) {
-            for used in user
-                .references
-                .iter()
-                .filter(|id| self.changes.get(id).is_some_and(Change::ends_object))
-            {
-                self.warnings.add(Warning::UsesDeleted(used.to_string()), &user.id);
+    /// Leaves out the deletion of what a remaining workload or webhook uses, unless the user has asked for exactly that.
+    fn keep_used(&mut self, neighbors: &Survey) {
+        for user in &neighbors.sketches {
+            let role = Role::of(&user.id.resource);
+            let keeps_running =
+                role == Role::Extension || (role.is_workload() && role != Role::Job);
+            if !keeps_running || user.is_derived || self.changes.contains_key(&user.id) {
+                continue;
+            }
+            for used in &user.references {
+                if !self.changes.get(used).is_some_and(Change::ends_object) {
+                    continue;
+                }
+                if self.is_kind_requested(used) || self.goal.reversed.contains_key(used) {
+                    self.warnings.add(Warning::UsesDeleted(used.to_string()), &user.id);
+                } else {
+                    self.leave_out_because(
+                        used,
+                        format!(
+                            "{} still uses it, and you have not selected it by its kind or name",
+                            user.id
+                        ),
+                    );
+                }
             }
         }
     }
@@ -235,7 +258,7 @@ impl Planner<'_> {
     /// Lists the deletion of an object that Kubernetes would delete because of the row `cause`, or leaves that row out.
     async fn add_consequence(&mut self, cause: &ObjectId, id: &ObjectId) -> Result<(), Error> {
         let Some(current) = self.current.get_alive(id).await? else { return Ok(()) };
-        let is_protected = current.role().holds_data() && !self.is_kind_requested(id);
+        let is_protected = current.is_precious && !self.is_kind_requested(id);
         // What a person has added since an undo is no part of its way back.
         let is_new_work = !self.goal.reversed.is_empty()
             && !current.role().holds_data()
@@ -278,7 +301,7 @@ impl Replicas {
         } else {
             ("whenScaled", numbers(&wanted))
         };
-        let now = numbers(&change.current.as_ref()?.json());
+        let now = change.current.as_ref().map_or(0..0, |current| numbers(&current.json()));
         (wanted["spec"]["persistentVolumeClaimRetentionPolicy"][event] == "Delete")
             .then_some(Self { now, afterward })
     }

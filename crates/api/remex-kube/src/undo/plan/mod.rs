@@ -187,9 +187,13 @@ impl<'a> Planner<'a> {
         self.complete_interrupted_undo(selected.keys()).await?;
         self.add_releases().await?;
         self.add_dependents(selected.keys()).await?;
-        Box::pin(self.protect_data()).await?;
         // The belongings, which are the dependents and the parts of Helm releases, have needs too, so they come first. In the reverse
         // order, an owner that is restored only as a need would bring back all its other dependents.
+        while let Some(id) = self.open.pop() {
+            self.add_needs(&id).await?;
+        }
+        Box::pin(self.protect_data()).await?;
+        // A deletion that this has added can release the addresses of a Service.
         while let Some(id) = self.open.pop() {
             self.add_needs(&id).await?;
         }

@@ -11,12 +11,13 @@
 use std::fmt::Display;
 use std::sync::Arc;
 
-use remex_model::Error;
+use remex_model::{Error, ErrorCode};
 
 use super::{LeftOut, Obstacle, Planner, Sides};
 use crate::ObjectId;
 use crate::undo::Change;
 use crate::undo::facts::{Role, Version, containers};
+use crate::undo::read::unless;
 use crate::undo::warnings::Warning;
 
 /// The state of an object that another one needs.
@@ -246,6 +247,15 @@ impl Planner<'_> {
                 }
                 Need::Excluded => self.warnings.add(Warning::Lacks(id.to_string()), &version.id),
                 Need::Exists(claim) if is_claim => self.check_claim(&claim, version).await?,
+                Need::Exists(secret) if secret.role() == Role::Secret => {
+                    let earlier =
+                        unless(ErrorCode::Compacted, self.earlier.get_at(&id, version.at).await)?
+                            .flatten();
+                    if earlier.is_some_and(|earlier| !earlier.is_same_object(&secret)) {
+                        self.warnings
+                            .add(Warning::Lacks(format!("the earlier value of {id}")), &version.id);
+                    }
+                }
                 Need::Exists(_) | Need::Absent => {}
             }
         }

@@ -114,12 +114,12 @@ impl Planner<'_> {
     pub(super) async fn name_lost_changes(&mut self) -> Result<Vec<Version>, Error> {
         let restored = self.restored();
         let is_about_deletions = !restored.is_empty() || self.goal.options.restores_only;
-        if self.goal.entry.is_some() || !is_about_deletions {
+        if !is_about_deletions {
             return Ok(Vec::new());
         }
         self.name_outdated_restores().await?;
-        // The revision of a backup has no meaning in the store.
-        if matches!(self.earlier.source, Source::Backup(_)) {
+        // An entry directly follows its moment, and the revision of a backup has no meaning in the store.
+        if self.goal.entry.is_some() || matches!(self.earlier.source, Source::Backup(_)) {
             return Ok(Vec::new());
         }
         let mut places =
@@ -161,11 +161,15 @@ impl Planner<'_> {
             else {
                 continue;
             };
-            if !deletion.last.has_content_of(&version) {
+            let earlier = self.earlier.get(&version.id).await?;
+            if earlier.iter().chain([&version]).all(|it| !deletion.last.has_content_of(it)) {
                 self.warnings.add(Warning::ChangedBeforeDeletion, &version.id);
             }
             revisions.insert(version.id.clone(), deletion.last.at);
             times.push((deletion.time_ms, version));
+        }
+        if self.goal.entry.is_some() {
+            return Ok(());
         }
         // Kubernetes deletes dependents and contents long after the command, so only the other objects show when it ran.
         times.retain(|(_, version)| {

@@ -9,12 +9,21 @@ use remex_model::{Error, Revision};
 use remex_ops::compute;
 
 use super::{Planner, Sides};
-use crate::ObjectId;
+use crate::changes::manager;
 use crate::object::{Draft, LAST_APPLIED, Tree};
 use crate::undo::check::find_lost_field;
 use crate::undo::facts::{BOOKKEEPING, MANAGED_FIELDS, Role, Version};
 use crate::undo::warnings::Warning;
+use crate::{Object, ObjectDifference, ObjectId, View};
 
+/// Parts of JSON Pointers whose fields the API server validates together: a request with its limit, a mount with its volume,
+/// and all of a Service with its type.
+const COUPLED_FIELDS: [(&str, &str); 4] = [
+    ("/resources/limits", "/resources/requests"),
+    ("/resources/requests", "/resources/limits"),
+    ("/volume", "/volume"),
+    ("/spec/type", "/spec/"),
+];
 /// More managers than a real object has.
 const MANAGERS_MAX: usize = 256;
 
@@ -101,6 +110,22 @@ impl Planner<'_> {
             );
             return Ok(None);
         };
+        let is_of_helm = self.goal.selection.release.is_some();
+        let [old, new] = [before.bytes().clone(), after.bytes().clone()];
+        if is_of_helm
+            && compute(move || manager::between(Some(&old), &new))
+                .await?
+                .is_some_and(|it| it.starts_with("kubectl"))
+        {
+            self.leave_out_conflict(
+                &id,
+                format!("kubectl has changed {} during the Helm command", id.describe()),
+            );
+            return Ok(None);
+        }
+        if !current.has_content_of(&after) && !current.has_content_of(&before) {
+            self.warnings.add(Warning::Merged, &id);
+        }
         let newest = Arc::clone(&current);
         match compute(move || revert_fields(&newest, &after, before)).await? {
             Ok(reverted) => Ok(Some(Sides { current: Some(current), earlier: Some(reverted) })),
@@ -139,6 +164,7 @@ fn revert_fields(
     if current.has_content_of(after) || current.has_content_of(&before) {
         return Ok(before);
     }
+    let coupled = find_coupled_field([&before, after, current]);
     let drafts = [current, after, &before].map(|version| Draft::open(version.bytes()));
     let unknown_field = || "the content".to_owned();
     let [Some(mut reverted), Some(after), Some(mut before)] = drafts else {
@@ -154,7 +180,26 @@ fn revert_fields(
         before.copy(path, &after);
     }
     reverted.revert(&after, &before)?;
-    Ok(Arc::new(current.with_bytes(reverted.to_bytes())))
+    let reverted = current.with_bytes(reverted.to_bytes());
+    match coupled {
+        Some(field) if !reverted.has_content_of(current) => Err(field),
+        _ => Ok(Arc::new(reverted)),
+    }
+}
+
+/// Returns a later change that may be valid only together with the entry. The versions are in the order of time.
+fn find_coupled_field(versions: [&Version; 3]) -> Option<String> {
+    let [before, after, current] = versions.map(|version| Object::decode(version.bytes()));
+    let of_entry =
+        ObjectDifference::without_hunks(before.as_ref(), after.as_ref(), View::default()).fields;
+    let later =
+        ObjectDifference::without_hunks(after.as_ref(), current.as_ref(), View::default()).fields;
+    let mut touched = COUPLED_FIELDS
+        .iter()
+        .filter(|(first, _)| of_entry.iter().any(|field| field.pointer.contains(first)));
+    let field = touched
+        .find_map(|(_, second)| later.iter().find(|field| field.pointer.contains(second)))?;
+    Some(field.path.clone())
 }
 
 /// Gives the fields back to their earlier managers, whose next server-side apply would otherwise be a conflict. The entry of a

@@ -42,16 +42,24 @@ async fn volume_is_neither_erased_nor_taken_from_its_claim() {
 }
 
 #[tokio::test]
-async fn undo_of_an_uninstall_keeps_later_changes() {
+async fn undo_of_an_uninstall_spans_its_hooks_and_keeps_later_changes() {
     let store = Store::new().await;
     let record =
         |status| with_metadata(object("record", json!({})), "labels", json!({"status": status}));
     store.put(SECRET, of_release("kept")).await;
     store.put(RECORD, record("deployed")).await;
     let first = store.put(RECORD, record("uninstalling")).await;
+    let hook = store.put(RECORD, record("uninstalling")).await;
     store.delete(&[RECORD]).await;
     store.put(SECRET, with_metadata(of_release("kept"), "labels", json!({"rotated": "yes"}))).await;
-    assert_eq!(store.order_of(entry(first)).await, "restore secret/sh.helm.release.v1.web.v1");
+    for revision in [first, hook] {
+        assert_eq!(
+            store.order_of(entry(revision)).await,
+            "restore secret/sh.helm.release.v1.web.v1"
+        );
+    }
+    store.run(entry(hook)).await;
+    assert_eq!(store.get(RECORD).await, record("deployed"));
 }
 
 #[tokio::test]
@@ -115,4 +123,53 @@ async fn field_returns_to_its_earlier_manager() {
     store.put(WEB, web(json!({"a": 2, "b": 1}), &["edit", "later"])).await;
     store.run(entry(mistake)).await;
     assert_eq!(store.get(WEB).await, web(json!({"a": 1, "b": 1}), &["later", "apply"]));
+}
+
+#[tokio::test]
+async fn restored_stateful_set_does_not_scale_away_a_pod_that_has_outlived_it() {
+    let store = Store::new().await;
+    let mut set = database();
+    set["spec"]["persistentVolumeClaimRetentionPolicy"] = json!({"whenScaled": "Delete"});
+    let to = store.put(DATABASE, set).await;
+    store.put("persistentvolumeclaims/shop/data-db-1", object("one", json!({}))).await;
+    store.delete(&[DATABASE]).await;
+    assert_eq!(store.left_out_of(undo("sts", to)).await, "");
+    store.put("pods/shop/db-1", object("pod", json!({}))).await;
+    assert_eq!(store.left_out_of(undo("sts", to)).await, "statefulset/db");
+}
+
+#[tokio::test]
+async fn limit_does_not_return_below_a_later_request() {
+    let store = Store::new().await;
+    let web = |request, limit| {
+        object("web", json!({"resources": {"requests": request, "limits": limit}}))
+    };
+    store.put(WEB, web(1, 1)).await;
+    let raised = store.put(WEB, web(1, 2)).await;
+    store.put(WEB, web(2, 2)).await;
+    assert_eq!(store.left_out_of(entry(raised)).await, "deployment/web");
+}
+
+#[tokio::test]
+async fn terminating_volume_keeps_the_policy_that_has_rescued_it() {
+    let store = Store::new().await;
+    let terminating = |policy| {
+        with_metadata(volume(policy, "old"), "deletionTimestamp", json!("2026-01-01T00:00:00Z"))
+    };
+    store.put(VOLUME, volume("Delete", "old")).await;
+    let requested = store.put(VOLUME, terminating("Delete")).await;
+    store.put(VOLUME, terminating("Retain")).await;
+    store.run(entry(requested)).await;
+    assert_eq!(store.get(VOLUME).await, volume("Retain", "old"));
+}
+
+#[tokio::test]
+async fn service_of_a_remaining_webhook_stays() {
+    let store = Store::new().await;
+    let created = store.put(SERVICE, object("service", json!({}))).await;
+    let mut webhook = object("a", json!({}));
+    webhook["webhooks"] =
+        json!([{"clientConfig": {"service": {"namespace": "shop", "name": "web"}}}]);
+    store.put("validatingwebhookconfigurations/a", webhook).await;
+    assert_eq!(store.left_out_of(undo("", created - 1)).await, "service/web");
 }

@@ -105,13 +105,12 @@ async fn read_undo(
     revision: Revision,
 ) -> Result<BTreeMap<ObjectId, Span>, Error> {
     let mut spans = BTreeMap::new();
-    // If the mark is forbidden or compacted, the log does not show the revision as an undo either.
-    let change = reader.source.last_change(&reader.registry.undo_mark(), revision).await;
-    let change =
-        unless(ErrorCode::Denied, change)?.flatten().filter(|change| change.revision == revision);
-    let Some(mark) = change.and_then(|change| Mark::decode(&change.record?)) else {
-        return Ok(spans);
-    };
+    // For a caller who may not read the mark, the log does not show the revision as an undo either.
+    let record = reader.source.get(&reader.registry.undo_mark(), revision).await;
+    let record = unless(ErrorCode::Denied, record)?
+        .flatten()
+        .filter(|record| record.mod_revision == revision);
+    let Some(mark) = record.as_ref().and_then(Mark::decode) else { return Ok(spans) };
     let journal = Journal::read(call, reader.registry, mark.undo, reader.at).await?;
     if journal.is_cut_short {
         let detail =
@@ -119,6 +118,17 @@ async fn read_undo(
         return Err(Error::new(ErrorCode::Compacted, detail));
     }
     for write in journal.writes {
+        // Any user who may write the mark can name any key in it.
+        let change =
+            reader.source.last_change(&reader.registry.key(&write.id), write.revision).await?;
+        let is_unconfirmed = change.is_none_or(|change| change.revision != write.revision);
+        // If its history is too short to tell, the planner names the kind as left out.
+        if is_unconfirmed
+            && unless(ErrorCode::Compacted, reader.read(&write.id, before(write.revision)).await)?
+                .is_some()
+        {
+            continue;
+        }
         let first = Span { before: before(write.revision), after: write.revision };
         spans.entry(write.id).or_insert(first).after = write.revision;
     }
@@ -155,8 +165,9 @@ async fn read_changes(
     }
     if changes.len() >= OBJECTS_MAX {
         let detail = format!("revision {revision} has changed {OBJECTS_MAX} keys or more");
-        return Err(Error::new(ErrorCode::RequestTooLarge, detail)
-            .hint("select a namespace, and undo it to the revision before"));
+        return Err(Error::new(ErrorCode::RequestTooLarge, detail).hint(
+            "select a namespace, and preview its undo to the revision before with --dry-run",
+        ));
     }
     Ok(changes)
 }

@@ -146,7 +146,7 @@ pub struct Plan {
     pub pods_to_restart: Vec<ObjectId>,
     /// The objects that the request names.
     pub selection: Selection,
-    options: Options,
+    goal: Goal,
     /// The changes in the order of their writes, with a pause after each group.
     waves: Vec<Vec<Change>>,
 }
@@ -173,7 +173,7 @@ impl Undo {
         let planned = Box::pin(self.plan_changes(call)).await;
         planned.map_err(|error| match error.code {
             ErrorCode::Compacted => error.hint(
-                "choose a later moment, or select the objects and take them from a backup with --from-backup and --only-deleted",
+                "select the objects and take them from a backup with --from-backup and --only-deleted",
             ),
             _ => error,
         })
@@ -225,7 +225,7 @@ impl Undo {
             workloads: affected.workloads,
             pods_to_restart: affected.pods_to_restart,
             selection: goal.selection.clone(),
-            options: goal.options,
+            goal,
             waves,
         })
     }
@@ -248,7 +248,9 @@ impl Undo {
                 if selector.namespace.is_none() {
                     requested.parts.iter_mut().for_each(|part| part.namespace = None);
                 }
-                let newest = newest_revision(call, history_range(&requested)).await?;
+                let all = requested.registry.range();
+                let readable = Source::Store(&follow_up).readable(all.clone()).await?.pop();
+                let newest = newest_revision(call, readable.unwrap_or(all)).await?;
                 let present = self.if_revision.unwrap_or(newest);
                 let mut goal = Goal::new(requested, before(*revision), options);
                 Box::pin(entry::complete(&follow_up, &mut goal, *revision, present)).await?;
@@ -303,6 +305,13 @@ impl Plan {
         self.changes.iter().any(Change::cancels_deletion)
     }
 
+    /// Fails if the list would do harm at a later revision. A user can confirm or resume it long after it was made.
+    async fn recheck(&self, call: &Call, newest: Revision) -> Result<(), Error> {
+        let [current, earlier] = [newest, self.revision]
+            .map(|at| Reader::new(Source::Store(call), &self.selection.registry, at));
+        Box::pin(Planner::new(&self.goal, current, earlier).recheck(&self.changes)).await
+    }
+
     /// Returns a checksum of the objects and their actions, by which a request makes sure that it gets the list of its preview.
     pub fn digest(&self) -> u32 {
         let rows = self
@@ -314,7 +323,7 @@ impl Plan {
 
     /// Returns whether the user has accepted that an object is left out.
     pub fn is_accepted(&self, object: &LeftOut) -> bool {
-        self.options.skips_conflicts && object.obstacle != Obstacle::Harm
+        self.goal.options.skips_conflicts && object.obstacle != Obstacle::Harm
     }
 
     /// Returns the keys that the changes write.

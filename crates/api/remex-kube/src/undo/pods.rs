@@ -99,10 +99,15 @@ pub(super) async fn find_affected(
         let written =
             changes.iter().map(Change::version).filter(|version| should_become_ready(version));
         affected.workloads.extend(written.map(|version| version.id.clone()));
-        let running = match Running::read(call, registry, namespace, at).await {
+        let mut running = match Running::read(call, registry, namespace, at).await {
             Ok(running) => running,
             // The Pods only decide about advice, so the undo itself stays possible.
-            Err(error) if matches!(error.code, ErrorCode::Denied | ErrorCode::RequestTooLarge) => {
+            Err(error)
+                if matches!(
+                    error.code,
+                    ErrorCode::Denied | ErrorCode::RequestTooLarge | ErrorCode::Compacted
+                ) =>
+            {
                 let cause = error.detail;
                 affected.warnings.push(format!(
                     "the Pods in {namespace} that need a restart cannot be named: {cause}"
@@ -111,6 +116,11 @@ pub(super) async fn find_affected(
             }
             Err(error) => return Err(error),
         };
+        // What a restart does after these rows cannot be seen in the state before them.
+        let changes_workload = changes
+            .iter()
+            .any(|change| change.role().is_workload() && change.action() == Action::Change);
+        running.is_restart_safe &= deleted.is_empty() && !changes_workload;
         let found = compute(move || running.find_affected(&changes, history_since)).await?;
         affected.workloads.extend(found.workloads);
         affected.pods_to_restart.extend(found.pods_to_restart);
@@ -141,8 +151,8 @@ fn should_become_ready(version: &Version) -> bool {
 struct Running {
     pods: Vec<Pod>,
     workloads: Vec<Version>,
-    /// A terminating claim lasts only as long as its Pod.
-    are_claims_intact: bool,
+    /// False if a claim would end with its Pod, because it is terminating or the Pod owns it.
+    is_restart_safe: bool,
 }
 
 impl Running {
@@ -165,11 +175,15 @@ impl Running {
         let range =
             registry.range_of(&Resource::new("", "persistentvolumeclaims"), Some(namespace));
         let intact = source
-            .decode_all(registry, range, at, |claim| claim.is_readable() && !claim.is_deleting)
+            .decode_all(registry, range, at, |claim| {
+                claim.is_readable()
+                    && !claim.is_deleting
+                    && claim.owners.iter().all(|owner| owner.kind != "Pod")
+            })
             .await;
-        let are_claims_intact =
+        let is_restart_safe =
             unless(ErrorCode::Denied, intact)?.is_some_and(|all| !all.contains(&false));
-        Ok(Self { pods, workloads, are_claims_intact })
+        Ok(Self { pods, workloads, is_restart_safe })
     }
 
     /// Finds the workloads that use a written object, and the Pods to restart. `changes` are those that write an object of this
@@ -314,7 +328,7 @@ impl Running {
         let json = workload.json();
         let has_own_claims = items(&json["spec"]["template"]["spec"]["volumes"])
             .any(|volume| volume["ephemeral"].is_object());
-        rolls_out(workload.role(), &json) && !has_own_claims && self.are_claims_intact
+        rolls_out(workload.role(), &json) && !has_own_claims && self.is_restart_safe
     }
 
     /// Returns the Pods that refer to an object.

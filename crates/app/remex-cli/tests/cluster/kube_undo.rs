@@ -256,3 +256,28 @@ fn undo_is_one_row_of_the_log_and_fails_unless_it_is_complete() {
     check["if_digest"] = 1.into();
     assert_eq!(User(node, "").send(&format!("POST /v1/kube/undo {check}")).status, 412);
 }
+
+#[test]
+fn kind_with_a_short_history_is_left_out_and_does_not_block_the_others() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    wait_for_settings(node);
+    expect_success(remex(node, "settings history-bytes 100KiB"));
+    let put = |path: &str, spec| {
+        let object =
+            json!({"apiVersion": "v1", "kind": "Thing", "metadata": {"uid": path}, "spec": spec});
+        etcd_put(node, format!("/registry/{path}").as_bytes(), object.to_string().as_bytes());
+    };
+    put(
+        "deployments/shop/web",
+        json!({"template": {"spec": {"volumes": [{"configMap": {"name": "gone"}}]}}}),
+    );
+    expect_success(remex(node, "del /registry/deployments/shop/web"));
+    for round in 0..30 {
+        put("configmaps/shop/noisy", json!([round, "x".repeat(10_000)]));
+    }
+    let undo = remex(node, "kube undo -n shop --to 2 --wait 0 --yes");
+    assert!(undo.stdout.starts_with("restore deployment/web\nreturned 1 object"), "{undo:?}");
+    assert!(undo.code == Some(8) && undo.stderr.contains("left out: configmap/*"), "{undo:?}");
+    expect_success(remex(node, "kube undo -n shop --to 2 --except cm"));
+}

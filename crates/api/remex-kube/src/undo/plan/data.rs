@@ -38,6 +38,17 @@ impl Planner<'_> {
                 "its deletion could destroy data, and you have not selected it by its kind or name",
             ));
         }
+        if change.ends_object() && change.role().is_workload() {
+            let claims = self.current.registry.range_of(
+                &Resource::new("", "persistentvolumeclaims"),
+                change.id.namespace.as_deref(),
+            );
+            if self.current.source.readable(claims.clone()).await? != [claims] {
+                return Ok(Some(
+                    "you may not read the claims that Kubernetes might delete with it",
+                ));
+            }
+        }
         // Secrets and ConfigMaps rarely have finalizers, and the undo of a Helm upgrade must delete its record.
         let is_passive = matches!(change.role(), Role::Secret | Role::ConfigMap);
         if change.ends_object() && !version.is_readable() && !is_passive {
@@ -218,7 +229,7 @@ impl Planner<'_> {
                     &owner.id,
                     format!("Kubernetes might delete the encrypted {} with it", object.id),
                 );
-            } else if neighbors.is_partly_denied || !neighbors.compacted.is_empty() {
+            } else if !neighbors.denied.is_empty() || !neighbors.compacted.is_empty() {
                 self.leave_out_because(
                     &owner.id,
                     "Kubernetes might delete objects with it that you cannot read",

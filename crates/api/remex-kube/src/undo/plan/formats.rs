@@ -72,6 +72,25 @@ impl Planner<'_> {
         Ok(())
     }
 
+    /// The part of [`Planner::leave_out_unreadable`] that needs no earlier state.
+    pub(super) async fn leave_out_dropped_versions(&mut self) -> Result<(), Error> {
+        for change in Vec::from_iter(self.changes.values().cloned()) {
+            let obstacle = match &change.earlier {
+                Some(_) if change.role() == Role::Definition => {
+                    self.check_definition(&change).await?
+                }
+                Some(version) if change.id.resource.is_custom() && version.is_readable() => {
+                    self.check_custom_version(version).await?
+                }
+                _ => None,
+            };
+            if let Some(reason) = obstacle {
+                self.leave_out_because(&change.id, reason);
+            }
+        }
+        Ok(())
+    }
+
     /// The API server must still have the encryption of the object. For `kubectl`, Remex itself must be able to decode it.
     async fn check_encoding(&mut self, change: &Change) -> Result<Option<String>, Error> {
         let version = change.version();

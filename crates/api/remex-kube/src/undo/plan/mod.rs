@@ -37,6 +37,7 @@ use crate::{ObjectId, Resource, Selection};
 const ROUNDS_MAX: usize = 16;
 
 /// The state that an undo should reach.
+#[derive(Debug)]
 pub(super) struct Goal {
     /// What the user has written.
     pub(super) requested: Selection,
@@ -56,7 +57,7 @@ pub(super) struct Goal {
 }
 
 /// The revisions that enclose the writes of one object.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Span {
     pub(super) before: Revision,
     pub(super) after: Revision,
@@ -178,6 +179,29 @@ impl<'a> Planner<'a> {
         Err(Error::new(ErrorCode::Conflict, detail).hint("select fewer objects"))
     }
 
+    /// Fails if objects that are newer than a list make one of its rows harmful. The planner must read the newest state.
+    pub(super) async fn recheck(mut self, changes: &[Change]) -> Result<(), Error> {
+        let rows = changes.iter().filter(|change| !change.is_doomed);
+        self.changes = rows.map(|change| (change.id.clone(), change.clone())).collect();
+        Box::pin(self.protect_data()).await?;
+        self.keep_containers_with_contents().await?;
+        self.leave_out_dropped_versions().await?;
+        let detail = match (self.left_out.values().flatten().next(), self.open.first()) {
+            (Some(object), _) => format!(
+                "since the preview, {} can no longer be undone, because {}",
+                object.id.describe(),
+                object.reason
+            ),
+            (None, Some(id)) => format!(
+                "Kubernetes would also delete {}, which the preview has not shown",
+                id.describe()
+            ),
+            (None, None) => return Ok(()),
+        };
+        Err(Error::new(ErrorCode::RevisionMismatch, detail)
+            .hint("look at the changes again, and repeat the undo"))
+    }
+
     /// One round. In `selected`, an object that is only part of a selected namespace or definition has a reason that says so.
     async fn build(&mut self, selected: &BTreeMap<ObjectId, Option<String>>) -> Result<(), Error> {
         for (id, reason) in selected {
@@ -272,7 +296,7 @@ impl<'a> Planner<'a> {
             );
             let id = ObjectId { resource, namespace: None, name: "*".to_owned() };
             if !is_replaceable && !self.goal.selection.excepts(&id) {
-                self.leave_out_because(&id, "the history of this kind does not go back so far");
+                self.leave_out_because(&id, "the history of this kind does not go back so far; --except with the kind goes on without it");
             }
         }
     }

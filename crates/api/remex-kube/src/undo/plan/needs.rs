@@ -52,7 +52,9 @@ impl Planner<'_> {
             }
             // A StatefulSet that was scaled down and up again has no change either, but may have lost its claims.
             if earlier.role() == Role::StatefulSet {
-                for used in self.earlier.used_by(&earlier).await? {
+                for used in unless(ErrorCode::Compacted, self.earlier.used_by(&earlier).await)?
+                    .unwrap_or_default()
+                {
                     if Role::of(&used.resource) == Role::Claim
                         && let Some(claim) = self.current.get_alive(&used).await?
                     {
@@ -94,6 +96,9 @@ impl Planner<'_> {
         }
         if let Some(existing) = self.current.get_alive(id).await? {
             return Ok(Need::Exists(existing));
+        }
+        if !self.earlier.reaches(id, by.at).await? {
+            return Ok(Need::Excluded);
         }
         if self.earlier.get_at(id, by.at).await?.is_none() {
             return Ok(Need::Absent);
@@ -233,7 +238,14 @@ impl Planner<'_> {
         if starts_no_pods {
             return Ok(());
         }
-        for id in self.earlier.used_by(version).await? {
+        let Some(used) = unless(ErrorCode::Compacted, self.earlier.used_by(version).await)? else {
+            self.leave_out_because(
+                &version.id,
+                "the history of its claims does not go back so far",
+            );
+            return Ok(());
+        };
+        for id in used {
             let is_claim = Role::of(&id.resource) == Role::Claim;
             match self.require(&id, version).await? {
                 Need::Planned => {
@@ -264,6 +276,9 @@ impl Planner<'_> {
 
     /// A workload would run on a newer claim with the same name, which does not have its data.
     async fn check_claim(&mut self, claim: &Version, user: &Version) -> Result<(), Error> {
+        if !self.earlier.reaches(&claim.id, user.at).await? {
+            return Ok(());
+        }
         let earlier = self.earlier.get_at(&claim.id, user.at).await?;
         if earlier.is_none_or(|earlier| earlier.is_same_object(claim)) {
             return Ok(());

@@ -59,13 +59,18 @@ impl Planner<'_> {
         restored.extend(of_operators.filter_map(|change| change.earlier.clone()));
         let Some(first) = restored.first() else { return Ok(()) };
         let survey = self.survey().await?;
-        if survey.is_partly_denied {
+        if !survey.denied.is_empty() {
             self.warnings.add(Warning::UnseenParts, &first.id);
         }
         for resource in
             survey.compacted.iter().filter(|resource| !Role::of(resource).is_usually_derived())
         {
-            self.warnings.add(Warning::ShortHistory(resource.to_string()), &first.id);
+            // A custom resource can have owned objects of any kind.
+            if restored.iter().any(|version| version.id.resource.is_custom()) {
+                self.earlier.compacted.insert(resource.clone());
+            } else {
+                self.warnings.add(Warning::ShortHistory(resource.to_string()), &first.id);
+            }
         }
         let namespaces = BTreeSet::from_iter(
             restored.iter().filter_map(|version| version.id.namespace.as_ref()),

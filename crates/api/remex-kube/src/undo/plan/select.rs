@@ -33,7 +33,7 @@ impl Planner<'_> {
         }
         for (id, span) in &self.goal.reversed {
             // The reader keeps this version, so the planner sees each object as it was just before the undo wrote it.
-            self.earlier.get_at(id, span.before).await?;
+            self.earlier.reaches(id, span.before).await?;
             selected.objects.insert(id.clone(), None);
         }
         self.check_exceptions(&selected).await?;
@@ -132,7 +132,7 @@ impl Planner<'_> {
     async fn find_in_release(&mut self, release: &Release) -> Result<Vec<Arc<Version>>, Error> {
         // The survey has a sketch, which is a short summary, of the objects that have changed since the earlier moment.
         let survey = self.survey().await?;
-        if survey.is_partly_denied {
+        if !survey.denied.is_empty() {
             let detail = "the objects of a release can be anywhere, so the undo must be allowed to read all keys of Kubernetes";
             return Err(Error::new(ErrorCode::Denied, detail)
                 .hint("select the objects by their namespace or their labels"));
@@ -247,7 +247,7 @@ impl Planner<'_> {
         let namespaces =
             BTreeSet::from_iter(selected.objects.keys().map(|id| id.namespace.clone()));
         for part in &selection.excepted {
-            let Some(mut id) = part.object() else { continue };
+            let Some(mut id) = part.object().filter(|id| id.name != "*") else { continue };
             let mut candidates = namespaces.clone();
             candidates.extend([None, selection.namespace.clone()]);
             candidates.retain(|namespace| namespace.is_some() == part.is_namespaced);

@@ -24,6 +24,8 @@ use super::facts::Version;
 /// Maximum size of the objects in one [`Budget`]. Each counts with [`OBJECT_BYTES`] more than its value, for its decoded fields.
 const BYTES_MAX: usize = 256 << 20;
 const OBJECT_BYTES: usize = 2048;
+/// The time to rewrite the references of an object grows with the square of their number.
+const OWNERS_MAX: usize = 512;
 /// The decoded facts may take this much memory, and [`FACTS_PER_STORED_BYTE`] times the size of their objects.
 const FACT_BYTES_FREE: usize = 32 << 20;
 const FACTS_PER_STORED_BYTE: usize = 4;
@@ -43,6 +45,12 @@ struct Budget {
 
 impl Budget {
     fn count_object(&mut self, version: &Version) -> Result<(), Error> {
+        if version.owners.len() > OWNERS_MAX {
+            let detail = format!("{} has more than {OWNERS_MAX} owners", version.id.describe());
+            return Err(
+                Error::new(ErrorCode::RequestTooLarge, detail).hint("leave it out with --except")
+            );
+        }
         self.check_facts(version)?;
         self.count_bytes(OBJECT_BYTES.max(version.fact_bytes()) + version.bytes().len())
     }

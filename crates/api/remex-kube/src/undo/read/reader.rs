@@ -222,7 +222,11 @@ impl<'a> Reader<'a> {
                 namespace: release.namespace.clone(),
                 name: format!("{RECORD_PREFIX}{}.v", release.name),
             };
-            records.extend(self.names_beginning_with(&start, at).await?);
+            match self.names_beginning_with(&start, at).await {
+                // Helm uses ConfigMaps only on request, and their history is often the shorter one.
+                Err(error) if error.code == ErrorCode::Compacted && plural == "configmaps" => {}
+                found => records.extend(found?),
+            }
         }
         // The records of a release `web.v2` begin like those of `web`.
         records.retain(|id| Release::of_record(id).is_some_and(|found| found.name == release.name));
@@ -273,6 +277,19 @@ impl<'a> Reader<'a> {
         self.keep(version).await.map(Some)
     }
 
+    /// Returns whether the history of an object reaches a revision, and otherwise notes its resource in `compacted`.
+    pub(in crate::undo) async fn reaches(
+        &mut self,
+        id: &ObjectId,
+        at: Revision,
+    ) -> Result<bool, Error> {
+        let is_stored = unless(ErrorCode::Compacted, self.get_at(id, at).await)?.is_some();
+        if !is_stored {
+            self.compacted.insert(id.resource.clone());
+        }
+        Ok(is_stored)
+    }
+
     /// Finds an owner of an object. The reference has only a kind, so each resource that can have this kind is tried.
     pub(in crate::undo) async fn owner(
         &mut self,
@@ -291,7 +308,11 @@ impl<'a> Reader<'a> {
                 let id =
                     ObjectId { resource: resource.clone(), namespace, name: owner.name.clone() };
                 // A Node can be an owner, and its history may have ended earlier.
-                let found = unless(ErrorCode::Compacted, self.get_at(&id, at).await)?.flatten();
+                let found = match unless(ErrorCode::Compacted, self.get_at(&id, at).await) {
+                    // A caller with the permissions for one namespace may not even look for the key without it.
+                    Err(error) if error.code == ErrorCode::Denied && id.namespace.is_none() => None,
+                    found => found?.flatten(),
+                };
                 // The UID of an encrypted object is unknown, so its name must suffice.
                 if let Some(found) = found
                     && found.identity.as_ref().is_none_or(|identity| *identity == owner.identity)

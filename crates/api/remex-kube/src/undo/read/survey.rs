@@ -36,8 +36,8 @@ pub(in crate::undo) struct Sketch {
 #[derive(Default)]
 pub(in crate::undo) struct Survey {
     pub(in crate::undo) sketches: Vec<Sketch>,
-    /// Whether the caller may not read some of the objects.
-    pub(in crate::undo) is_partly_denied: bool,
+    /// The resources of which the caller may not read all objects.
+    pub(in crate::undo) denied: BTreeSet<Resource>,
     /// The resources whose history is too short for the survey.
     pub(in crate::undo) compacted: BTreeSet<Resource>,
     /// Most objects and changes in a cluster are those of Pods, so these are sketched only in some namespaces.
@@ -89,7 +89,9 @@ impl Survey {
                 continue;
             }
             let readable = reader.source.readable(range.clone()).await?;
-            self.is_partly_denied |= readable != [range];
+            if readable != [range] {
+                self.denied.extend(resource.clone());
+            }
             for range in readable {
                 match self.add_range(reader, range, compared).await {
                     Err(error) if error.code == ErrorCode::Compacted && resource.is_some() => {

@@ -173,3 +173,26 @@ async fn service_of_a_remaining_webhook_stays() {
     store.put("validatingwebhookconfigurations/a", webhook).await;
     assert_eq!(store.left_out_of(undo("", created - 1)).await, "service/web");
 }
+
+#[tokio::test]
+async fn claim_that_is_newer_than_the_preview_stops_the_undo() {
+    let store = Store::new().await;
+    let created = store.put(DATABASE, database()).await;
+    let plan = entry(created).plan(&store.call).await.unwrap();
+    store.put(CLAIM, owned("claim", "apps/v1", "StatefulSet", "db")).await;
+    assert_eq!(store.apply(&plan).await.unwrap_err().code, ErrorCode::RevisionMismatch);
+    assert_eq!(store.get(DATABASE).await, database());
+}
+
+#[tokio::test]
+async fn forged_marks_add_no_object_to_a_way_back() {
+    let store = Store::new().await;
+    let row = store.run(entry(store.put(WEB, object("web", json!({}))).await)).await;
+    let mark =
+        Source::Store(&store.call).get(&key("remex-undo"), Revision(row)).await.unwrap().unwrap();
+    let forged = str::from_utf8(&mark.value.bytes).unwrap().replace(WEB, SECRET);
+    store.put_bytes("remex-undo", forged.as_bytes()).await;
+    store.put(SECRET, object("a", json!({}))).await;
+    store.put_bytes("remex-undo", forged.as_bytes()).await;
+    assert_eq!(store.order_of(entry(row)).await, "restore deployment/web");
+}

@@ -65,6 +65,9 @@ impl<'a> Writer<'a> {
         let store = Store::open(call, plan).await?;
         let mut writer = Self { plan, store, before: plan.revision, skipped: BTreeMap::new() };
         let open = writer.find_open(&plan.changes).await?;
+        if !open.is_empty() && writer.store.revision > plan.revision {
+            plan.recheck(&writer.store.call, writer.store.revision).await?;
+        }
         // If some changes are not open, an earlier attempt may have written them, so `before` stays the revision of the plan.
         if open.len() == plan.changes.len() {
             writer.before = writer.store.revision;
@@ -201,7 +204,7 @@ impl<'a> Writer<'a> {
                     break;
                 }
                 if Instant::now() >= deadline {
-                    let reason = "it is still stopping; repeat the undo when it has gone";
+                    let reason = "it is still stopping; undo this Pod by its name when it has gone";
                     self.skipped.insert(change.id.clone(), reason.to_owned());
                     break;
                 }
@@ -250,7 +253,7 @@ impl<'a> Writer<'a> {
     /// Returns the changes that must still be written, with the newest versions of their objects.
     async fn find_open(&mut self, changes: &[Change]) -> Result<Vec<Change>, Error> {
         let Some(first) = changes.first() else { return Ok(Vec::new()) };
-        let skips_conflicts = self.plan.options.skips_conflicts;
+        let skips_conflicts = self.plan.goal.options.skips_conflicts;
         let mut reader = self.store.read_newest(&first.key).await?;
         let mut open = Vec::new();
         let mut first_outdated = None;

@@ -149,21 +149,25 @@ impl Run<'_> {
         self.body["dry_run"] = false.into();
         let sent = self.send(Call::kube_undo, &format!("returning {what}"), WRITE_TIMEOUT).await?;
         let skips_conflicts = self.body["skip_conflicts"] == true;
-        let again = self.arguments.repeat(Some(preview.to), skips_conflicts);
-        let resumed = self.globals.suggest(&format!("{again} --resume {}", preview.revision));
-        let again = self.globals.suggest(&again);
+        let again = |skips_conflicts, option: &str| {
+            self.globals.suggest(&format!(
+                "{} {option}",
+                self.arguments.repeat(Some(preview.to), skips_conflicts)
+            ))
+        };
         sent.map_err(|error| {
             if error.outcome == Outcome::Unknown {
                 // If an object has changed, the same list would stop at it again.
-                let command = if error.is_condition_failed() || is_conflict(&error) {
-                    again
-                } else {
-                    resumed
-                };
+                let must_skip =
+                    skips_conflicts || error.is_condition_failed() || is_conflict(&error);
+                let command = again(must_skip, &format!("--resume {}", preview.revision));
                 Failure { exit: Exit::Unknown, ..Failure::from(error) }
                     .hint(format!("to complete the undo: {command}"))
             } else if error.is_condition_failed() {
-                Failure::from(error).hint(format!("to see the new changes: {again}"))
+                Failure::from(error).hint(format!(
+                    "to see the new changes: {}",
+                    again(skips_conflicts, "--dry-run")
+                ))
             } else {
                 self.explain_refusal(error)
             }

@@ -192,16 +192,17 @@ impl Undone {
                 .unwrap_or_default();
             output::note_line(&format!("not in place: {}: {reason}{author}", name.describe(None)));
         }
-        let left_out = Vec::from_iter(self.left_out.iter().filter(|object| !object.accepted));
+        let left_out = Vec::from_iter(
+            self.left_out
+                .iter()
+                .filter(|object| !object.accepted && !self.is_missing(&object.name)),
+        );
         for object in &left_out {
             output::note_line(&format!("left out: {}", object.name.describe(None)));
         }
         let objects = counted((self.missing.len() + left_out.len()) as u64, "object");
-        Err(Failure::new(
-            Exit::CheckFailed,
-            format!("the undo is written, but is incomplete because of {objects}"),
-        )
-        .hint("see docs/how-to/undo-in-kubernetes.md#the-undo-is-incomplete"))
+        Err(Failure::new(Exit::CheckFailed, format!("the undo is incomplete because of {objects}"))
+            .hint("see docs/how-to/undo-in-kubernetes.md#the-undo-is-incomplete"))
     }
 
     /// A Pod with an old value counts as ready, so the end of the output must mention it again.

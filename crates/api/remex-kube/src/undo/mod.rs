@@ -52,7 +52,7 @@ mod tests;
 mod warnings;
 mod write;
 
-use remex_model::{Consistency, Error, ErrorCode, Key, KeyRange, List, Moment, Revision};
+use remex_model::{Consistency, Error, ErrorCode, Key, KeyRange, Limits, List, Moment, Revision};
 use remex_ops::{Call, compute, history};
 
 pub use self::change::{Action, Change};
@@ -211,6 +211,7 @@ impl Undo {
         let mut warnings = planned.warnings.describe();
         warnings.extend(affected.warnings);
         if !goal.options.is_for_kubectl && !changes.is_empty() {
+            check_sizes(changes, call.service().limits().value_bytes_max)?;
             warnings.push(warnings::DIRECT_WRITES.to_owned());
             if !write::can_keep_journal(call, registry).await? {
                 warnings.push(warnings::without_journal(registry));
@@ -332,6 +333,16 @@ impl Plan {
         keys.extend(addresses::bitmap_keys(&self.selection.registry, &self.changes));
         keys
     }
+}
+
+/// Refuses a list at which the writer would stop halfway.
+fn check_sizes(changes: &[Change], bytes_max: usize) -> Result<(), Error> {
+    let mut written = changes.iter().filter_map(|change| change.earlier.as_ref());
+    let Some(large) = written.find(|version| version.bytes().len() > bytes_max) else {
+        return Ok(());
+    };
+    let error = Limits::value_too_large(large.bytes().len(), bytes_max);
+    Err(Error { detail: format!("{}: {}", large.id.describe(), error.detail), ..error })
 }
 
 /// Refuses a selection that has no restriction at all, or that names events or leases.

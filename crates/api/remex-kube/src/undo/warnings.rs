@@ -154,7 +154,7 @@ impl Warning {
                  the API server must still have the encryption key of that moment"
             }
             Self::UnseenParts => {
-                "you may not read all objects, so other deleted parts of the application can stay unnoticed"
+                "you may not read all objects, so others that belong to it or need it can stay unnoticed"
             }
             Self::NeedsReplace => {
                 "has newer items in a list, which kubectl apply may keep, so check it afterward"

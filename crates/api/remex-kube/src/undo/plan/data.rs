@@ -38,7 +38,10 @@ impl Planner<'_> {
                 "its deletion could destroy data, and you have not selected it by its kind or name",
             ));
         }
-        if change.ends_object() && change.role().is_workload() {
+        // Other kinds rarely own claims, so for them the word of the user suffices, as it would for `kubectl`.
+        let may_own_claims = change.role().is_workload()
+            || !(self.is_kind_requested(&change.id) || change.role().follows_service());
+        if change.ends_object() && may_own_claims {
             let claims = self.current.registry.range_of(
                 &Resource::new("", "persistentvolumeclaims"),
                 change.id.namespace.as_deref(),
@@ -182,6 +185,9 @@ impl Planner<'_> {
             return Ok(());
         }
         let neighbors = self.neighbors().await?;
+        if let Some(id) = causes.values().next().filter(|_| !neighbors.denied.is_empty()) {
+            self.warnings.add(Warning::UnseenParts, id);
+        }
         self.keep_owners_of_unseen(&neighbors);
         self.keep_used(&neighbors);
         for sketch in neighbors.dependents(causes.keys().cloned().collect()) {

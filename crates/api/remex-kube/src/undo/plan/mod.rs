@@ -186,6 +186,7 @@ impl<'a> Planner<'a> {
         Box::pin(self.protect_data()).await?;
         self.keep_containers_with_contents().await?;
         self.leave_out_dropped_versions().await?;
+        self.leave_out_orphans(changes).await?;
         let detail = match (self.left_out.values().flatten().next(), self.open.first()) {
             (Some(object), _) => format!(
                 "since the preview, {} can no longer be undone, because {}",

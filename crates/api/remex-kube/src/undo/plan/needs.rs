@@ -8,6 +8,7 @@
 //!
 //! A *derived* object is made from its owner by a built-in controller. An object is *named* if the user has written its name.
 
+use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::sync::Arc;
 
@@ -87,6 +88,28 @@ impl Planner<'_> {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Leaves out the rows of a finished list whose owner or container has existed at the earlier moment, but is gone now.
+    pub(super) async fn leave_out_orphans(&mut self, list: &[Change]) -> Result<(), Error> {
+        let listed = BTreeSet::from_iter(list.iter().map(|change| &change.id));
+        let rows = list.iter().filter(|change| !change.is_replaceable && !change.is_doomed);
+        for version in rows.filter_map(|change| change.earlier.as_ref()) {
+            let mut needed = Vec::new();
+            for id in containers(&version.id) {
+                needed.extend(self.earlier.get(&id).await?);
+            }
+            for reference in &version.owners {
+                needed.extend(self.earlier.owner(&version.id, reference, self.earlier.at).await?);
+            }
+            for need in needed.iter().filter(|need| !need.is_deleting && !listed.contains(&need.id))
+            {
+                if self.current.get_alive(&need.id).await?.is_none_or(|now| now.uid != need.uid) {
+                    self.leave_out_because(&version.id, format!("{} was deleted", need.id));
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Restores an object for another one, unless it exists.

@@ -51,14 +51,14 @@ impl Budget {
                 Error::new(ErrorCode::RequestTooLarge, detail).hint("leave it out with --except")
             );
         }
-        self.check_facts(version)?;
+        self.check_facts(version, version.fact_bytes())?;
         self.count_bytes(OBJECT_BYTES.max(version.fact_bytes()) + version.bytes().len())
     }
 
     /// Keeps a small request from taking the whole budget.
-    fn check_facts(&mut self, version: &Version) -> Result<(), Error> {
+    fn check_facts(&mut self, version: &Version, kept_bytes: usize) -> Result<(), Error> {
         self.stored_bytes += version.bytes().len();
-        self.fact_bytes += version.fact_bytes();
+        self.fact_bytes += kept_bytes;
         if self.fact_bytes <= FACT_BYTES_FREE + FACTS_PER_STORED_BYTE * self.stored_bytes {
             return Ok(());
         }

@@ -141,8 +141,10 @@ impl Survey {
         while !objects.is_empty() {
             for version in Stored::decode_page(Stored::take_page(&mut objects), at).await? {
                 let references = version.references.len() + version.owners.len();
-                self.budget.check_facts(&version)?;
-                self.budget.count_bytes(SKETCH_BYTES + references * REFERENCE_BYTES)?;
+                let reference_bytes = references
+                    * (REFERENCE_BYTES + version.id.namespace.as_ref().map_or(0, String::len));
+                self.budget.check_facts(&version, reference_bytes)?;
+                self.budget.count_bytes(SKETCH_BYTES + reference_bytes)?;
                 self.sketches.push(Sketch {
                     is_readable: version.is_readable(),
                     is_derived: version.is_derived(),

@@ -321,3 +321,14 @@ async fn backup_whose_facts_are_far_larger_than_its_bytes_is_refused() {
     let refusal = Undo { target, ..undo("", 2) }.plan(&store.call).await.unwrap_err();
     assert_eq!(refusal.code, ErrorCode::RequestTooLarge);
 }
+
+#[tokio::test]
+async fn object_above_the_size_limit_fails_already_in_the_preview() {
+    let store = Store::new().await;
+    let stored = object("a", "x".repeat(store.call.service().limits().value_bytes_max).into());
+    let mut extract = Extract::default();
+    extract.insert(key(FLAGS), stored.to_string().into(), Revision(2));
+    let target = Target::Backup { selector: in_shop(), extract, to: Revision(2) };
+    let refusal = Undo { target, ..undo("", 2) }.plan(&store.call).await.unwrap_err();
+    assert_eq!(refusal.code, ErrorCode::ValueTooLarge);
+}

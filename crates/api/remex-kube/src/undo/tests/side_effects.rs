@@ -196,3 +196,28 @@ async fn forged_marks_add_no_object_to_a_way_back() {
     store.put_bytes("remex-undo", forged.as_bytes()).await;
     assert_eq!(store.order_of(entry(row)).await, "restore deployment/web");
 }
+
+#[tokio::test]
+async fn owner_stays_if_the_row_that_frees_its_claim_is_skipped() {
+    let store = Store::new().await;
+    let to = store.put(CLAIM, object("claim", json!({}))).await;
+    let adopted = owned("claim", "apps/v1", "Deployment", "web");
+    store.put(WEB, object("web", json!({}))).await;
+    store.put(CLAIM, adopted.clone()).await;
+    let plan = skipping_conflicts(undo("", to)).plan(&store.call).await.unwrap();
+    assert_eq!(order(&plan), "change persistentvolumeclaim/data-db-0, delete deployment/web");
+    store.put(CLAIM, with_metadata(adopted, "labels", json!({"a": "b"}))).await;
+    store.apply(&plan).await.unwrap();
+    assert!(store.bytes(WEB).await.is_some());
+}
+
+#[tokio::test]
+async fn claim_does_not_get_an_owner_that_was_deleted_since_the_preview() {
+    let store = Store::new().await;
+    store.put(WEB, object("web", json!({}))).await;
+    store.put(CLAIM, owned("claim", "apps/v1", "Deployment", "web")).await;
+    let plan =
+        entry(store.put(CLAIM, object("claim", json!({}))).await).plan(&store.call).await.unwrap();
+    store.delete(&[WEB]).await;
+    assert_eq!(store.apply(&plan).await.unwrap_err().code, ErrorCode::RevisionMismatch);
+}

@@ -41,6 +41,8 @@ pub struct Writer<'a> {
     before: Revision,
     /// The objects that are not written after all, with the reasons.
     skipped: BTreeMap<ObjectId, String>,
+    /// Whether a row was skipped for a newer change. A deletion may have been harmless only together with that row.
+    has_skipped_conflict: bool,
 }
 
 /// The result of a [`Writer`].
@@ -63,7 +65,13 @@ impl<'a> Writer<'a> {
     /// [`ErrorCode::RevisionMismatch`] if an object has changed, and [`ErrorCode::Conflict`] if an address has been taken.
     pub async fn prepare(call: &Call, plan: &'a Plan) -> Result<Self, Error> {
         let store = Store::open(call, plan).await?;
-        let mut writer = Self { plan, store, before: plan.revision, skipped: BTreeMap::new() };
+        let mut writer = Self {
+            plan,
+            store,
+            before: plan.revision,
+            skipped: BTreeMap::new(),
+            has_skipped_conflict: false,
+        };
         let open = writer.find_open(&plan.changes).await?;
         if !open.is_empty() && writer.store.revision > plan.revision {
             plan.recheck(&writer.store.call, writer.store.revision).await?;
@@ -261,9 +269,14 @@ impl<'a> Writer<'a> {
             let current = read_again(&reader, change).await?;
             let obstacle = match Progress::of(change, current.as_deref()) {
                 Progress::Done => continue,
+                Progress::Open if self.has_skipped_conflict && change.ends_object() => Some(
+                    "another object has changed since the preview, and may still need it"
+                        .to_owned(),
+                ),
                 Progress::Open => find_obstacle(change, &self.skipped),
                 Progress::Superseded => Some("a controller has created a replacement".to_owned()),
                 Progress::Outdated if skips_conflicts => {
+                    self.has_skipped_conflict = true;
                     Some("it has changed since the preview".to_owned())
                 }
                 Progress::Outdated => {

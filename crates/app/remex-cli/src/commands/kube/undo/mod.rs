@@ -129,13 +129,18 @@ impl Run<'_> {
             // The node refuses the undo as a whole, and its hint has the remedy.
             return Err(Failure { exit: Exit::ConditionFailed, ..Failure::from(refusal) });
         };
-        if others.json::<Value>()?["count"] == 0 {
+        let fields: Value = others.json()?;
+        if fields["count"] == 0 {
             let failure = Failure { exit: Exit::ConditionFailed, ..Failure::from(refusal) };
             return Err(failure.hint("the newer state stays; see docs/how-to/undo-in-kubernetes.md#something-newer-is-in-the-way"));
         }
         let writes = !self.arguments.options.dry_run && !self.arguments.options.manifests;
         let will_ask = io::stdin().is_terminal() && !self.globals.yes && writes;
-        if will_ask { Ok(others) } else { Err(self.explain_refusal(refusal)) }
+        if will_ask {
+            Ok(others)
+        } else {
+            Err(self.explain_refusal(refusal, fields["to"].as_u64()))
+        }
     }
 
     /// Sends the request of the preview again, now to write its changes. `what` describes them for the progress message.
@@ -169,7 +174,7 @@ impl Run<'_> {
                     again(skips_conflicts, "--dry-run")
                 ))
             } else {
-                self.explain_refusal(error)
+                self.explain_refusal(error, Some(preview.to))
             }
         })
     }
@@ -292,11 +297,11 @@ impl Run<'_> {
     }
 
     /// Gives a conflict its exit code, and a hint with the command that skips the conflicting objects.
-    fn explain_refusal(&self, error: Error) -> Failure {
+    fn explain_refusal(&self, error: Error, to: Option<u64>) -> Failure {
         if !is_conflict(&error) {
             return error.into();
         }
-        let without = self.globals.suggest(&self.arguments.repeat(None, true));
+        let without = self.globals.suggest(&self.arguments.repeat(to, true));
         Failure { exit: Exit::ConditionFailed, ..Failure::from(error) }
             .hint(format!("to undo all other objects: {without}"))
     }

@@ -29,6 +29,8 @@ pub(crate) enum Role {
     /// A PersistentVolume.
     Volume,
     VolumeAttachment,
+    /// A HorizontalPodAutoscaler.
+    Autoscaler,
     ConfigMap,
     Secret,
     ServiceAccount,
@@ -61,6 +63,7 @@ impl Role {
             ("", "persistentvolumeclaims") => Self::Claim,
             ("", "persistentvolumes") => Self::Volume,
             ("storage.k8s.io", "volumeattachments") => Self::VolumeAttachment,
+            ("autoscaling", "horizontalpodautoscalers") => Self::Autoscaler,
             ("", "configmaps") => Self::ConfigMap,
             ("", "secrets") => Self::Secret,
             ("", "serviceaccounts") => Self::ServiceAccount,

@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use super::registry::ObjectId;
 
+const NAME_ANNOTATION: &str = "meta.helm.sh/release-name";
 /// The start of the name of a record.
 pub(crate) const RECORD_PREFIX: &str = "sh.helm.release.v1.";
 
@@ -30,10 +31,15 @@ impl Release {
             return None;
         }
         let annotations = &json["metadata"]["annotations"];
-        let name = annotations["meta.helm.sh/release-name"].as_str()?;
+        let name = annotations[NAME_ANNOTATION].as_str()?;
         let namespace = annotations["meta.helm.sh/release-namespace"].as_str();
         let namespace = namespace.or(id.namespace.as_deref())?;
         Some(Self { name: name.to_owned(), namespace: Some(namespace.to_owned()) })
+    }
+
+    /// Returns whether a stored object can have the annotations of a release, without decoding it.
+    pub(crate) fn may_be_named_in(stored: &[u8]) -> bool {
+        String::from_utf8_lossy(stored).contains(NAME_ANNOTATION)
     }
 
     /// Returns the release whose record an object is.

@@ -188,7 +188,8 @@ impl Running {
 
     /// Finds the workloads that use a written object, and the Pods to restart. `changes` are those that write an object of this
     /// namespace, or the namespace itself.
-    fn find_affected(&self, changes: &[Change], history_since: Option<Revision>) -> Affected {
+    fn find_affected(mut self, changes: &[Change], history_since: Option<Revision>) -> Affected {
+        self.is_restart_safe &= !changes.iter().any(removes_key);
         let mut affected = Affected::default();
         let written = BTreeSet::from_iter(changes.iter().map(|change| &change.id));
         // The deletion of a namespace stops all Pods, even those of workloads that it has not reached.
@@ -337,6 +338,19 @@ impl Running {
             |pod: &&Pod| pod.version.references.iter().any(|reference| reference.target == *id);
         self.pods.iter().filter(is_user).collect()
     }
+}
+
+/// Returns whether a ConfigMap or a Secret loses a key, without which a new Pod may be unable to start.
+fn removes_key(change: &Change) -> bool {
+    let Some(current) =
+        change.current.as_ref().filter(|it| matches!(it.role(), Role::ConfigMap | Role::Secret))
+    else {
+        return false;
+    };
+    let wanted = change.version().json();
+    current.json()["data"]
+        .as_object()
+        .is_some_and(|data| data.keys().any(|key| wanted["data"].get(key).is_none()))
 }
 
 /// Returns whether a Pod reads a ConfigMap or a Secret only when a container starts.

@@ -25,6 +25,7 @@ pub(super) enum Warning {
     Rewound,
     ChangedSince,
     Merged,
+    ChangesSelector,
     DeletesContainer,
     DeletesClaim,
     DropsStoredVersion,
@@ -129,6 +130,9 @@ impl Warning {
             Self::Merged => {
                 "keeps its later changes, and only --manifests would let the API server validate this combination"
             }
+            Self::ChangesSelector => {
+                "selects other Pods afterward, and Remex does not check that these exist"
+            }
             Self::Volume => {
                 "no store can bring back the contents of a volume; check that the storage still exists"
             }
@@ -224,6 +228,15 @@ impl Warning {
         let role = change.role();
         let mut warnings = match change.action() {
             Action::Change if role == Role::Definition => vec![Self::ChangesSchema],
+            Action::Change
+                if role == Role::Service
+                    && change
+                        .current
+                        .as_ref()
+                        .is_some_and(|it| it.selector != version.selector) =>
+            {
+                vec![Self::ChangesSelector]
+            }
             Action::Change => vec![],
             Action::Delete if role.is_container() => vec![Self::DeletesContainer],
             Action::Delete if role == Role::Claim => vec![Self::DeletesClaim],

@@ -29,6 +29,11 @@ pub(in crate::undo) fn of(id: &ObjectId, json: &Value) -> Vec<Reference> {
         }
         role if role.is_workload() => found.in_pod(&spec["template"]["spec"]),
         Role::Volume => found.mentions_object("persistentvolumeclaims", &spec["claimRef"]),
+        Role::ServiceAccount => {
+            for secret in items(&json["imagePullSecrets"]) {
+                found.mentions_object("secrets", secret);
+            }
+        }
         Role::Binding => found.in_binding(json),
         Role::Definition => found
             .mentions_object("services", &spec["conversion"]["webhook"]["clientConfig"]["service"]),
@@ -39,7 +44,7 @@ pub(in crate::undo) fn of(id: &ObjectId, json: &Value) -> Vec<Reference> {
             }
         }
         _ if id.resource.is("networking.k8s.io", "ingresses") => found.in_ingress(spec),
-        _ if id.resource.is("autoscaling", "horizontalpodautoscalers") => {
+        Role::Autoscaler => {
             let target = &spec["scaleTargetRef"];
             found.mentions_object(target["kind"].as_str().unwrap_or_default(), target);
         }

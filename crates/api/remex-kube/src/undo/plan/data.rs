@@ -18,6 +18,8 @@ use crate::undo::warnings::Warning;
 use crate::undo::{Action, Change};
 use crate::{ObjectId, Release, Resource};
 
+const CLAIM_POLICY: &str = "persistentVolumeClaimRetentionPolicy";
+
 impl Planner<'_> {
     pub(super) async fn protect_data(&mut self) -> Result<(), Error> {
         for change in Vec::from_iter(self.changes.values().cloned()) {
@@ -70,7 +72,44 @@ impl Planner<'_> {
         if change.role() == Role::Volume && !change.ends_object() {
             return self.find_danger_to_volume(change).await;
         }
-        Ok(None)
+        self.find_danger_to_claims(change).await
+    }
+
+    /// Finds the changes after which a controller ends Pods, and claims with them.
+    async fn find_danger_to_claims(
+        &mut self,
+        change: &Change,
+    ) -> Result<Option<&'static str>, Error> {
+        let Some(current) = change.current.clone().filter(|it| !it.is_deleting) else {
+            return Ok(None);
+        };
+        for id in current
+            .references
+            .iter()
+            .map(|it| &it.target)
+            .filter(|id| !self.changes.contains_key(id))
+        {
+            let holds_claim = change.role().is_workload() && Role::of(&id.resource) == Role::Claim;
+            if holds_claim && self.current.get(id).await?.is_some_and(|claim| claim.is_deleting) {
+                return Ok(Some("only its Pods keep a terminating claim from being erased"));
+            }
+            if change.role() == Role::Autoscaler
+                && !change.ends_object()
+                && let Some(target) = self.current.get(id).await?
+                && compute(move || target.json()["spec"][CLAIM_POLICY]["whenScaled"] == "Delete")
+                    .await?
+            {
+                return Ok(Some("it could scale down a StatefulSet that then deletes claims"));
+            }
+        }
+        let Some(wanted) = change.earlier.clone().filter(|_| change.role() == Role::Job) else {
+            return Ok(None);
+        };
+        let lifetime = |job: &Version| {
+            job.json()["spec"]["ttlSecondsAfterFinished"].as_u64().unwrap_or(u64::MAX)
+        };
+        let expires_sooner = compute(move || lifetime(&wanted) < lifetime(&current)).await?;
+        Ok(expires_sooner.then_some("it would expire sooner, with all that it owns"))
     }
 
     async fn find_danger_to_volume(
@@ -244,16 +283,21 @@ impl Planner<'_> {
         }
     }
 
-    /// Leaves out the deletion of what a remaining workload or webhook uses, unless the user has asked for exactly that.
+    /// Leaves out the deletion of what a remaining object uses, unless the user has asked for exactly that.
     fn keep_used(&mut self, neighbors: &Survey) {
         for user in &neighbors.sketches {
             let role = Role::of(&user.id.resource);
-            let keeps_running =
-                role == Role::Extension || (role.is_workload() && role != Role::Job);
-            if !keeps_running || user.is_derived || self.changes.contains_key(&user.id) {
-                continue;
-            }
-            for used in &user.references {
+            let is_unaffected = matches!(
+                role,
+                Role::Job | Role::Pod | Role::Volume | Role::Binding | Role::Autoscaler
+            );
+            let references = match self.changes.get(&user.id) {
+                _ if is_unaffected || user.is_derived => continue,
+                Some(row) if row.ends_object() => continue,
+                Some(row) => row.version().references.iter().map(|it| it.target.clone()).collect(),
+                None => user.references.clone(),
+            };
+            for used in &references {
                 if !self.changes.get(used).is_some_and(Change::ends_object) {
                     continue;
                 }
@@ -319,7 +363,6 @@ impl Replicas {
             ("whenScaled", numbers(&wanted))
         };
         let now = change.current.as_ref().map_or(0..0, |current| numbers(&current.json()));
-        (wanted["spec"]["persistentVolumeClaimRetentionPolicy"][event] == "Delete")
-            .then_some(Self { now, afterward })
+        (wanted["spec"][CLAIM_POLICY][event] == "Delete").then_some(Self { now, afterward })
     }
 }

@@ -167,7 +167,9 @@ impl Planner<'_> {
                 continue;
             };
             let earlier = self.earlier.get(&version.id).await?;
-            if earlier.iter().chain([&version]).all(|it| !deletion.last.has_content_of(it)) {
+            if deletion.last.is_same_object(&version)
+                && earlier.iter().chain([&version]).all(|it| !deletion.last.has_content_of(it))
+            {
                 self.warnings.add(Warning::ChangedBeforeDeletion, &version.id);
             }
             revisions.insert(version.id.clone(), deletion.last.at);

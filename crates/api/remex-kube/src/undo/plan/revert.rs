@@ -13,12 +13,14 @@ use crate::changes::manager;
 use crate::object::{Draft, LAST_APPLIED, Tree};
 use crate::undo::check::find_lost_field;
 use crate::undo::facts::{BOOKKEEPING, MANAGED_FIELDS, Role, Version};
+use crate::undo::read;
 use crate::undo::warnings::Warning;
 use crate::{Object, ObjectDifference, ObjectId, View};
 
 /// Parts of JSON Pointers whose fields the API server validates together: a request with its limit, a mount with its volume,
-/// and all of a Service with its type.
-const COUPLED_FIELDS: [(&str, &str); 4] = [
+/// the parts of a strategy, and all of a Service with its type.
+const COUPLED_FIELDS: [(&str, &str); 5] = [
+    ("/spec/strategy", "/spec/strategy"),
     ("/resources/limits", "/resources/requests"),
     ("/resources/requests", "/resources/limits"),
     ("/volume", "/volume"),
@@ -92,6 +94,23 @@ impl Planner<'_> {
         Ok(Some(Sides { current: Some(current), earlier: None }))
     }
 
+    /// Returns whether `kubectl` has changed an object between the earlier moment and the revision `last`.
+    async fn has_write_of_kubectl(&self, id: &ObjectId, mut last: Revision) -> Result<bool, Error> {
+        let key = self.current.registry.key(id);
+        while let Some(change) = self.current.source.last_change(&key, last).await?
+            && change.revision > self.goal.to
+        {
+            last = read::before(change.revision);
+            let (Some(old), Some(new)) = (change.previous, change.record) else { continue };
+            let manager =
+                compute(move || manager::between(Some(&old.value.bytes), &new.value.bytes)).await?;
+            if manager.is_some_and(|name| name.starts_with("kubectl")) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Takes back the fields that the entry has changed. It is a conflict if one of them has changed again, or the object is deleted.
     async fn revert_change(
         &mut self,
@@ -111,12 +130,7 @@ impl Planner<'_> {
             return Ok(None);
         };
         let is_of_helm = self.goal.selection.release.is_some();
-        let [old, new] = [before.bytes().clone(), after.bytes().clone()];
-        if is_of_helm
-            && compute(move || manager::between(Some(&old), &new))
-                .await?
-                .is_some_and(|it| it.starts_with("kubectl"))
-        {
+        if is_of_helm && self.has_write_of_kubectl(&id, entry).await? {
             self.leave_out_conflict(
                 &id,
                 format!("kubectl has changed {} during the Helm command", id.describe()),

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use remex_model::{Consistency, Error, ErrorCode, KeyRange, Revision};
-use remex_ops::diff::{Comparison, compare};
+use remex_ops::diff::{ChangedKey, Comparison, compare};
 
 use super::{Budget, Folder, Reader, Source, Stored};
 use crate::undo::facts::Role;
@@ -121,11 +121,17 @@ impl Survey {
         while let Some(comparison) = rest {
             let page = compare(call, &comparison, COMPARED_MAX, Consistency::Stale).await?;
             rest = page.next;
-            let changed = page.keys.into_iter().filter_map(|changed| {
-                let record = changed.old.or(changed.new)?;
-                Some(Stored { id: reader.registry.parse(&changed.key)?, record })
-            });
-            self.add(changed.collect(), reader.at).await?;
+            let mut changed = VecDeque::new();
+            for ChangedKey { key, old, new } in page.keys {
+                let Some(id) = reader.registry.parse(&key) else { continue };
+                // Helm can adopt an existing object, whose earlier version does not name the release.
+                let new =
+                    new.filter(|new| old.is_none() || Release::may_be_named_in(&new.value.bytes));
+                changed.extend(
+                    old.into_iter().chain(new).map(|record| Stored { id: id.clone(), record }),
+                );
+            }
+            self.add(changed, reader.at).await?;
         }
         Ok(())
     }

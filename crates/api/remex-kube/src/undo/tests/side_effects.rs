@@ -221,3 +221,37 @@ async fn claim_does_not_get_an_owner_that_was_deleted_since_the_preview() {
     store.delete(&[WEB]).await;
     assert_eq!(store.apply(&plan).await.unwrap_err().code, ErrorCode::RevisionMismatch);
 }
+
+#[tokio::test]
+async fn release_includes_an_object_that_helm_has_adopted() {
+    let store = Store::new().await;
+    let to = store.put(SECRET, object("a", json!({}))).await;
+    store.put(SECRET, of_release("a")).await;
+    let release = Selector { release: Some("web".to_owned()), ..in_shop() };
+    assert_eq!(store.order_of(undo_of(release, to)).await, "change secret/a");
+}
+
+#[tokio::test]
+async fn change_after_which_a_controller_ends_a_claim_is_left_out() {
+    let store = Store::new().await;
+    store.put(CLAIM, deleting("claim")).await;
+    store
+        .put(
+            DATABASE,
+            object("db", json!({"persistentVolumeClaimRetentionPolicy": {"whenScaled": "Delete"}})),
+        )
+        .await;
+    let pod = json!({"spec": {"volumes": [{"persistentVolumeClaim": {"claimName": "data-db-0"}}]}});
+    let scaler =
+        |max| json!({"maxReplicas": max, "scaleTargetRef": {"kind": "StatefulSet", "name": "db"}});
+    for (path, earlier, later) in [
+        (WEB, json!({}), json!({"template": pod})),
+        ("horizontalpodautoscalers/shop/db", scaler(1), scaler(2)),
+        ("jobs/shop/a", json!({"ttlSecondsAfterFinished": 1}), json!({})),
+    ] {
+        store.put(path, object(path, earlier)).await;
+        let plan =
+            entry(store.put(path, object(path, later)).await).plan(&store.call).await.unwrap();
+        assert!(plan.changes.is_empty() && plan.left_out.len() == 1, "{plan:?}");
+    }
+}

@@ -15,7 +15,7 @@ pub(super) mod workload;
 use serde_json::Value;
 
 pub(super) use self::version::{
-    BOOKKEEPING, Encoding, MANAGED_FIELDS, OWNERS, Outcome, Owner, Version,
+    BOOKKEEPING, Encoding, MANAGED_FIELDS, OWNERS, Outcome, Owner, TEMPLATE_NUMBER, Version,
 };
 pub(super) use crate::role::{Role, containers, defined_resource, sibling};
 

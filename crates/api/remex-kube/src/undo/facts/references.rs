@@ -94,6 +94,12 @@ impl Finder<'_> {
         for volume in items(&pod["volumes"]) {
             let is_read_once = volumes_with_files.binary_search(&volume["name"].as_str()).is_ok();
             self.needs("persistentvolumeclaims", &volume["persistentVolumeClaim"]["claimName"]);
+            // The credentials of a storage driver.
+            self.needs("secrets", &volume["azureFile"]["secretName"]);
+            for driver in volume.as_object().into_iter().flat_map(|fields| fields.values()) {
+                self.needs("secrets", &driver["secretRef"]["name"]);
+                self.needs("secrets", &driver["nodePublishSecretRef"]["name"]);
+            }
             for source in items(&volume["projected"]["sources"]).chain([volume]) {
                 self.reads("configmaps", &source["configMap"], is_read_once);
                 self.reads("secrets", &source["secret"], is_read_once);

@@ -15,13 +15,17 @@ use crate::undo::addresses::{self, Address};
 use crate::{Labels, Object, ObjectId, Release, Resource, State};
 
 /// The paths of the fields that change without a user. An object that differs only in them is not undone.
-pub(in crate::undo) const BOOKKEEPING: [&[&str]; 4] = [
+pub(in crate::undo) const BOOKKEEPING: [&[&str]; 5] = [
+    TEMPLATE_NUMBER,
     &["status"],
     &["metadata", "generation"],
     MANAGED_FIELDS,
     &["metadata", "annotations", "deployment.kubernetes.io/revision"],
 ];
 
+/// The API server counts the templates of a DaemonSet here, and its controller takes each Pod with this number for current.
+pub(in crate::undo) const TEMPLATE_NUMBER: &[&str] =
+    &["metadata", "annotations", "deprecated.daemonset.template.generation"];
 pub(in crate::undo) const MANAGED_FIELDS: &[&str] = &["metadata", "managedFields"];
 pub(in crate::undo) const OWNERS: &[&str] = &["metadata", "ownerReferences"];
 

@@ -255,3 +255,28 @@ async fn change_after_which_a_controller_ends_a_claim_is_left_out() {
         assert!(plan.changes.is_empty() && plan.left_out.len() == 1, "{plan:?}");
     }
 }
+
+#[tokio::test]
+async fn counters_advance_also_when_later_changes_are_kept() {
+    let store = Store::new().await;
+    let path = "daemonsets/shop/a";
+    let set = |number: u64, image, note| {
+        let set = object("a", json!({"template": {"image": image, "note": note}}));
+        let annotations = json!({"deprecated.daemonset.template.generation": number.to_string()});
+        with_metadata(with_metadata(set, "generation", number.into()), "annotations", annotations)
+    };
+    store.put(path, set(1, "good", "")).await;
+    let mistake = store.put(path, set(2, "bad", "")).await;
+    store.put(path, set(3, "bad", "later")).await;
+    store.run(entry(mistake)).await;
+    assert_eq!(store.get(path).await, set(4, "good", "later"));
+}
+
+#[tokio::test]
+async fn secret_of_a_storage_driver_stays() {
+    let store = Store::new().await;
+    let created = store.put(SECRET, object("a", json!({}))).await;
+    let pod = json!({"volumes": [{"csi": {"nodePublishSecretRef": {"name": "a"}}}]});
+    store.put(WEB, workload("web", "web", pod)).await;
+    assert_eq!(store.left_out_of(entry(created)).await, "secret/a");
+}

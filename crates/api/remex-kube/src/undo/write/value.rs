@@ -4,7 +4,7 @@ use remex_model::{Error, Value};
 
 use crate::object::{Draft, Tree};
 use crate::undo::Change;
-use crate::undo::facts::{OWNERS, Role, Version};
+use crate::undo::facts::{OWNERS, Role, TEMPLATE_NUMBER, Version};
 
 const FINALIZERS: &[&str] = &["metadata", "finalizers"];
 
@@ -69,9 +69,16 @@ pub(in crate::undo) fn as_update_of(later: &Version, earlier: &Version) -> Optio
     let earlier_json = earlier.json();
     let mut is_edited = false;
     if let Some(generation) = later_json["metadata"]["generation"].as_u64()
-        && earlier_json["metadata"]["generation"] != generation
+        && (earlier_json["metadata"]["generation"] != generation
+            || earlier_json["spec"] != later_json["spec"])
     {
         draft.set_number(&["metadata", "generation"], generation.saturating_add(1));
+        is_edited = true;
+    }
+    let template_number = TEMPLATE_NUMBER.iter().fold(&later_json, |json, name| &json[name]);
+    if let Some(number) = template_number.as_str().and_then(|text| text.parse::<u64>().ok()) {
+        let is_new = later_json["spec"]["template"] != earlier_json["spec"]["template"];
+        draft.set_text(TEMPLATE_NUMBER, &number.saturating_add(is_new.into()).to_string());
         is_edited = true;
     }
     // The status of a namespace or a definition shows whether it is being deleted, so it must go back together with that.

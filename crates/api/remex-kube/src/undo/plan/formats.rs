@@ -178,10 +178,7 @@ impl Planner<'_> {
     /// A custom resource needs its version in the definition that the cluster has after the undo.
     async fn check_custom_version(&mut self, version: &Version) -> Result<Option<String>, Error> {
         let id = ObjectId::definition(&version.id.resource);
-        let definition = match self.changes.get(&id) {
-            Some(change) => change.earlier.clone(),
-            None => self.current.get(&id).await?,
-        };
+        let definition = self.afterward(&id).await?;
         let Some(definition) =
             definition.filter(|definition| !definition.defined_versions.is_empty())
         else {

@@ -9,6 +9,7 @@
 mod belongings;
 mod compare;
 mod controllers;
+mod danger;
 mod data;
 mod doomed;
 mod formats;

@@ -127,7 +127,9 @@ impl Page {
 /// See [`Call::list`].
 pub async fn page(call: &Call, mut request: Request) -> Result<Page, Error> {
     let mut notes = BTreeSet::new();
-    if let Some(at) = request.at.filter(|_| request.selection.parts.len() > 1) {
+    if let Some(at) = request.at
+        && request.selection.parts.len() > 1
+    {
         let coverage = request.selection.cover(call, request.ranges, &[at]).await?;
         request.ranges = coverage.ranges;
         notes = coverage.notes;

@@ -257,7 +257,8 @@ fn to_name(bytes: &[u8]) -> Option<&str> {
 }
 
 fn decode_envelope(envelope: &[u8]) -> Result<Message, Damage> {
-    let (budget, fields) = (budget::for_value(envelope)?, Fields::parse(envelope)?);
+    let budget = budget::for_value(envelope)?;
+    let fields = Fields::parse(envelope)?;
     let names = read_type(envelope);
     let name = |field| names.get(field).and_then(Value::as_str).ok_or(Damage::Malformed);
     let schema = schema::find_kind(name("apiVersion")?, name("kind")?);

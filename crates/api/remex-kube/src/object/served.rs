@@ -11,7 +11,7 @@ pub(super) fn convert(object: &mut Map<String, Value>, budget: &mut TreeBudget) 
     match (text("apiVersion"), text("kind")) {
         ("apps/v1", "StatefulSet") => {
             let claims = object.get_mut("spec").and_then(|it| it.get_mut("volumeClaimTemplates"));
-            // No real claim is empty, and the budget has not counted a map for one that is.
+            // An empty claim is invalid. Adding fields to it would allocate a map that the budget has not counted.
             for claim in objects_in(claims).filter(|claim| !claim.is_empty()) {
                 claim.insert("apiVersion".to_owned(), "v1".into());
                 claim.insert("kind".to_owned(), "PersistentVolumeClaim".into());

@@ -78,7 +78,10 @@ fn compare(change: &Change, stored: Option<&Version>) -> Option<Missing> {
             overwritten("another object has taken its name", "")
         }
         _ => {
-            let replaced = change.current.as_deref().filter(|_| change.action() == Action::Change);
+            let replaced = match change.action() {
+                Action::Change => change.current.as_deref(),
+                Action::Delete | Action::Restore => None,
+            };
             let pointer = find_lost_field(replaced, wanted, stored)?;
             let field = pointer
                 .trim_start_matches('/')

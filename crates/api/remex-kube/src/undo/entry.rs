@@ -141,12 +141,10 @@ async fn read_changes(
     reader: &Reader<'_>,
     revision: Revision,
 ) -> Result<Vec<PastChange>, Error> {
+    let all = reader.selection_of_all(None);
+    let revisions = [before(revision).max(Revision(1)), revision];
     let mut ranges = Vec::new();
-    for range in Box::pin(
-        reader.selection_of_all(None).ranges(call, &[before(revision).max(Revision(1)), revision]),
-    )
-    .await?
-    {
+    for range in Box::pin(all.ranges(call, &revisions)).await? {
         ranges.extend(reader.source.readable(range).await?);
     }
     let mut changes = Vec::new();
@@ -269,7 +267,8 @@ async fn find_operation(
             refuse_later_operation(reader, release, &records).await?;
             return Ok(Operation::Known { start: find_start(reader, &record).await?, end });
         }
-        // Of an encrypted record, only the writes are visible. One that is created, completed and never touched again has two.
+        // An encrypted record hides its status, but not its number of writes. Helm writes a record twice: when the command
+        // begins, and when it ends.
         let is_at_rest = record.record.version == 2 && find_end(reader, &record).await?.is_none();
         if !record.is_readable() && !is_at_rest {
             operation = Operation::Unknown;

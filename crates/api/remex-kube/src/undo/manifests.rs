@@ -87,11 +87,9 @@ fn write_manifests(mut changes: Vec<Change>, shows_secrets: bool) -> Result<Mani
             }
             continue;
         }
-        change
-            .current
-            .iter()
-            .chain(&change.earlier)
-            .try_for_each(|version| check_names(version))?;
+        for version in change.current.iter().chain(&change.earlier) {
+            check_names(version)?;
+        }
         let mut manifest = to_manifest(change.version(), change);
         if rebound.contains(&change.id)
             && let Some(Value::Object(claim)) = manifest.pointer_mut("/spec/claimRef")

@@ -153,7 +153,10 @@ impl Planner<'_> {
 
     /// Returns whether the user or a terminating namespace suggests that the change of an object is its `deletionTimestamp`.
     async fn may_be_deleting(&mut self, id: &ObjectId) -> Result<bool, Error> {
-        let Some(name) = id.namespace.as_ref().filter(|_| !self.is_named(id)) else {
+        if self.is_named(id) {
+            return Ok(true);
+        }
+        let Some(name) = &id.namespace else {
             return Ok(true);
         };
         Ok(self.current.get(&ObjectId::namespace(name)).await?.is_some_and(|it| it.is_deleting))

@@ -82,7 +82,10 @@ impl Planner<'_> {
                 return Ok(Some("it could scale down a StatefulSet that then deletes claims"));
             }
         }
-        let Some(wanted) = change.earlier.clone().filter(|_| change.role() == Role::Job) else {
+        if change.role() != Role::Job {
+            return Ok(None);
+        }
+        let Some(wanted) = change.earlier.clone() else {
             return Ok(None);
         };
         let lifetime = |job: &Version| {

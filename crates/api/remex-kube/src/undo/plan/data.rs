@@ -85,7 +85,9 @@ impl Planner<'_> {
             return Ok(());
         }
         let neighbors = self.neighbors().await?;
-        if let Some(id) = causes.values().next().filter(|_| !neighbors.denied.is_empty()) {
+        if !neighbors.denied.is_empty()
+            && let Some(id) = causes.values().next()
+        {
             self.warnings.add(Warning::UnseenParts, id);
         }
         self.keep_owners_of_unseen(&neighbors);

@@ -335,11 +335,7 @@ impl Planner<'_> {
                 Role::IpAddress => current.binding == Some(service.id.describe()),
                 _ => earlier.is_none(),
             };
-            if is_released
-                && !kept.contains(&id)
-                && !self.changes.contains_key(&id)
-                && !self.is_excluded(&id)
-            {
+            if is_released && !kept.contains(&id) && !self.is_decided(&id) {
                 let sides = Sides { current: Some(current), earlier: None };
                 self.add(&id, Some(format!("part of {}", service.id)), sides);
             }

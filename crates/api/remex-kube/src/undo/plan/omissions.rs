@@ -110,6 +110,7 @@ impl Planner<'_> {
         Ok(())
     }
 
+    /// Returns whether an object already has a row, or must not get one.
     pub(super) fn is_decided(&self, id: &ObjectId) -> bool {
         self.changes.contains_key(id) || self.is_excluded(id)
     }

@@ -60,7 +60,10 @@ impl Planner<'_> {
             }
         }
         selected.unknown.retain(|id| self.goal.requested.contains(id));
-        let Some(example) = first_removed.filter(|_| selected.objects.is_empty()) else {
+        if !selected.objects.is_empty() {
+            return Ok(());
+        }
+        let Some(example) = first_removed else {
             return Ok(());
         };
         let detail = format!(

@@ -92,7 +92,10 @@ impl Reader<'_> {
                     budget.count_bytes(size_of::<PastChange>() + change.key.as_bytes().len())?;
                     let is_creation =
                         change.record.as_ref().is_some_and(|record| record.version == 1);
-                    let Some(id) = self.registry.parse(&change.key).filter(|_| !is_creation) else {
+                    if is_creation {
+                        continue;
+                    }
+                    let Some(id) = self.registry.parse(&change.key) else {
                         continue;
                     };
                     let Some(deletion) = self.find_start(&id, change).await? else { continue };

@@ -110,7 +110,10 @@ impl<'a> Source<'a> {
             ranges = ranges.iter().flat_map(|range| registry.lasting(range)).collect();
         }
         let to_folder = |range: KeyRange| {
-            let resource = registry.resource_of(&range).filter(|_| matches!(self, Self::Store(_)));
+            let resource = match self {
+                Self::Store(_) => registry.resource_of(&range),
+                Self::Backup(_) => None,
+            };
             Folder { resource, range }
         };
         Ok(ranges.into_iter().map(to_folder).collect())

@@ -47,7 +47,7 @@ pub(in crate::undo) struct Survey {
 
 impl Survey {
     /// Sketches the objects that differ between the moment of `earlier` and `current`, in their earlier versions unless they are
-    /// new. Of a backup, it sketches all objects.
+    /// new. An object of a Helm release is sketched in both versions. Of a backup, it sketches all objects.
     pub(in crate::undo) async fn of_changes(
         earlier: &Reader<'_>,
         current: Revision,
@@ -166,7 +166,8 @@ impl Survey {
         Ok(())
     }
 
-    /// Returns the objects that have one of these owners, directly or through other owners. Each comes once after each of them.
+    /// Returns the objects that have one of these owners, directly or through other owners. An object is listed once
+    /// for each such owner, and after that owner.
     pub(in crate::undo) fn dependents(&self, owners: BTreeSet<Identity>) -> Vec<&Sketch> {
         let mut by_owner = BTreeMap::<&Identity, Vec<&Sketch>>::new();
         for sketch in &self.sketches {

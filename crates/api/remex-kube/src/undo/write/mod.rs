@@ -98,10 +98,10 @@ impl<'a> Writer<'a> {
         let mut warnings = Warnings::default();
         let mut left_out = Vec::new();
         for change in &self.plan.changes {
+            // Kubernetes creates an automatic object again, and the final comparison shows whether a setting is missing.
             if let Some(reason) = self.skipped.remove(&change.id)
                 && !change.is_replaceable
-// The final comparison shows whether its replacement lacks a setting.
-&& !change.version().is_automatic
+                && !change.version().is_automatic
             {
                 warnings.add(Warning::LeftOut(reason.clone()), &change.id);
                 left_out.push(LeftOut::new(&change.id, reason, Obstacle::Harm));

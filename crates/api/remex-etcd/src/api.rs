@@ -12,6 +12,7 @@ use remex_ops::watch::Pacing;
 use remex_server::Server;
 
 use crate::convert;
+use crate::database::WriteDatabase;
 use crate::proto::ResponseHeader;
 use crate::rpc_metrics::RpcMetrics;
 
@@ -67,6 +68,8 @@ impl Default for Options {
 pub(crate) struct Api {
     pub(crate) server: Arc<Server>,
     pub(crate) options: Options,
+    /// `None` for a client in the process, which cannot request a snapshot.
+    pub(crate) write_database: Option<WriteDatabase>,
     pub(crate) pacing: Pacing,
     pub(crate) rpc_metrics: Arc<RpcMetrics>,
     pub(crate) logins: Arc<SlidingLogins>,
@@ -77,11 +80,17 @@ pub(crate) struct Api {
 }
 
 impl Api {
-    pub(crate) fn new(server: Arc<Server>, options: Options, rpcs: usize) -> Self {
+    pub(crate) fn new(
+        server: Arc<Server>,
+        options: Options,
+        rpcs: usize,
+        write_database: Option<WriteDatabase>,
+    ) -> Self {
         Self {
             logins: SlidingLogins::new(options.token_ttl),
             server,
             options,
+            write_database,
             pacing: Pacing::default(),
             rpc_metrics: RpcMetrics::new(rpcs),
             lock_queues: QueueReader::default(),

@@ -84,7 +84,8 @@ impl Client {
         Ok(client)
     }
 
-    pub(crate) fn without_metadata(&self, name: &'static str) -> Self {
+    /// Returns a client on the same connection that does not send this metadata.
+    pub fn without_metadata(&self, name: &'static str) -> Self {
         let mut client = self.clone();
         client.headers.remove(name);
         client

@@ -7,23 +7,23 @@ use serde_json::value::RawValue;
 use crate::proto::KeyValue;
 
 /// Returns a counter or a revision in the type that etcd uses.
-pub(crate) fn signed(number: u64) -> i64 {
+pub fn signed(number: u64) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
 }
 
 /// Returns the id under which the store knows a lease of an etcd client. A negative id would be that of a client session, so it
 /// becomes an id that never exists.
-pub(crate) fn lease(id: i64) -> u64 {
+pub fn lease(id: i64) -> u64 {
     u64::try_from(id).unwrap_or(SESSION_ID_MIN)
 }
 
 /// The inverse of [`lease`].
-pub(crate) fn lease_id(lease: u64) -> i64 {
+pub fn lease_id(lease: u64) -> i64 {
     lease.cast_signed()
 }
 
 /// Returns the keys that a request selects. Without `range_end` this is one key, and the end `\0` means no end.
-pub(crate) fn range(key: &Bytes, range_end: &Bytes) -> KeyRange {
+pub fn range(key: &Bytes, range_end: &Bytes) -> KeyRange {
     match &range_end[..] {
         [] => KeyRange::single(&Key::new(key.clone())),
         [0] => KeyRange { start: key.clone(), end: None },
@@ -32,13 +32,13 @@ pub(crate) fn range(key: &Bytes, range_end: &Bytes) -> KeyRange {
 }
 
 /// Returns a value that counts as JSON in the native API if it is valid JSON.
-pub(crate) fn value(bytes: Bytes) -> Value {
+pub fn value(bytes: Bytes) -> Value {
     let json = serde_json::from_slice::<&RawValue>(&bytes).is_ok();
     Value { bytes, json }
 }
 
 /// Returns a put, or a delete if the version is 0. A negative revision becomes too high, so the store refuses it.
-pub(crate) fn imported_change(kv: KeyValue) -> ImportedChange {
+pub fn imported_change(kv: KeyValue) -> ImportedChange {
     let mod_revision = Revision(kv.mod_revision.cast_unsigned());
     let record = (kv.version != 0).then(|| Record {
         create_revision: Revision(kv.create_revision.cast_unsigned()),
@@ -52,7 +52,8 @@ pub(crate) fn imported_change(kv: KeyValue) -> ImportedChange {
     ImportedChange::new(Key::new(kv.key), mod_revision, record)
 }
 
-pub(crate) fn key_value(key: &Key, record: &Record) -> KeyValue {
+/// Returns a key as etcd sends and stores it.
+pub fn key_value(key: &Key, record: &Record) -> KeyValue {
     KeyValue {
         key: key.bytes().clone(),
         create_revision: signed(record.create_revision.get()),

@@ -7,9 +7,7 @@
 //! - [`proto`]: the messages and the names of the RPCs.
 //! - `services`: what each RPC does. gRPC and the gateway share these functions.
 //! - `transport`: the two encodings, and the memory of requests, responses and streams.
-//! - [`client`]: a client for etcd and Remex, which the import and the benchmark use.
-//! - [`import`]: moves the data of etcd into Remex.
-//! - [`export`]: writes a snapshot as a database of etcd.
+//! - [`client`]: a client for etcd and Remex, which `remex-migrate` and the benchmark use.
 //!
 //! Invariants:
 //! - This crate stores nothing. Keys, leases, users and members are those of the native API.
@@ -19,10 +17,10 @@
 mod api;
 pub mod client;
 mod context;
-mod convert;
-pub mod export;
+pub mod convert;
+pub mod database;
 mod frame;
-pub mod import;
+pub mod permission;
 pub mod proto;
 mod rpc_metrics;
 mod services;
@@ -32,5 +30,6 @@ mod stream;
 mod transport;
 
 pub use api::{Options, VERSION};
+pub use space::ETCD_QUOTA_BYTES;
 pub use status::{Code, Status};
-pub use transport::protocols;
+pub use transport::{InProcess, protocols};

@@ -12,7 +12,7 @@ use crate::api::{Api, catch_up};
 const LOG_TARGET: &str = "remex_etcd::services::maintenance::space";
 
 /// etcd's default for `--quota-backend-bytes`.
-pub(crate) const ETCD_QUOTA_BYTES: u64 = 2 << 30;
+pub const ETCD_QUOTA_BYTES: u64 = 2 << 30;
 
 /// Interval at which a member compares its keys with its quota.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);

@@ -187,7 +187,7 @@ impl Status {
     }
 
     /// Like [`Status::new`], without an allocation.
-    pub(crate) const fn fixed(code: Code, message: &'static str) -> Self {
+    pub const fn fixed(code: Code, message: &'static str) -> Self {
         Self { code, message: Cow::Borrowed(message), origin: Origin::Rpc }
     }
 

@@ -23,7 +23,6 @@
 mod cli;
 mod commands;
 mod options;
-mod private_file;
 mod requester;
 mod runtime;
 mod s3;

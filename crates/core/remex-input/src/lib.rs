@@ -18,6 +18,7 @@ mod number;
 pub mod older_servers;
 pub mod open_files;
 pub mod path;
+pub mod private_file;
 pub mod resource;
 pub mod shell;
 pub mod size;

@@ -17,6 +17,7 @@ const CRATES: &[&str] = &[
     "api/remex-etcd",
     "api/remex-http",
     "core/remex-input",
+    "api/remex-migrate",
     "node/remex-ops",
     "api/remex-server",
     "core/remex-state",

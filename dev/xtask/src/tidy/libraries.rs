@@ -46,6 +46,7 @@ const LIBRARY_RULES: &[LibraryRule] = &[
             "remex-dialects",
             "remex-etcd",
             "remex-kube",
+            "remex-migrate",
             "remex-ops",
             "remex-bench",
             "remex-client",

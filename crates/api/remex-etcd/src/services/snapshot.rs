@@ -1,17 +1,16 @@
-//! `Maintenance.Snapshot`: the store as a [database of etcd](crate::export).
+//! `Maintenance.Snapshot`: the store as a [database of etcd](crate::database).
 
-use std::io::{self, ErrorKind, Read, Seek};
+use std::io::{self, ErrorKind, Read};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use remex_model::padding::HASH_BYTES;
 use remex_model::{Consistency, SnapshotSource};
 use sha2::{Digest, Sha256};
 use tokio::sync::oneshot;
 
 use crate::api::{Api, CLUSTER_VERSION};
 use crate::context::Context;
-use crate::export::{Export, Exported, NOT_IN_ETCD};
+use crate::database::{Database, DatabaseRequest};
 use crate::proto::{Empty, SnapshotResponse};
 use crate::status::{Code, Status};
 use crate::stream::{Requests, Responses};
@@ -21,9 +20,6 @@ const READ_BYTES: u64 = 256 * 1024;
 
 /// Size of a message, as in etcd.
 const BLOB_BYTES: usize = 32 * 1024;
-
-/// An export ends when the node can spare less disk space than this. It writes less between two checks.
-const SPARE_BYTES: u64 = 16 << 20;
 
 pub(crate) async fn snapshot(
     context: &Context,
@@ -41,12 +37,8 @@ pub(crate) async fn snapshot(
     let creation = context.admin().snapshot(&request);
     let source = context.api.server.wait_for_snapshot(&context.call, creation).await?;
     let (api, (client, _connected)) = (Arc::clone(&context.api), oneshot::channel());
-    let (mut file, exported) = in_thread(move || export(&api, source, &client)).await?;
-    let Exported { revision, keys, bytes, warnings } = exported;
-    tracing::info!(%revision, keys, bytes, "sending a snapshot that etcd and Remex can restore; {NOT_IN_ETCD}");
-    for warning in warnings {
-        tracing::warn!(%revision, "this snapshot would work differently in etcd: {warning}");
-    }
+    let database = in_thread(move || export(&api, source, &client)).await?;
+    let Database { mut file, bytes, revision } = database;
     let message = |blob, remaining_bytes| SnapshotResponse {
         header: context.header(revision),
         remaining_bytes,
@@ -54,7 +46,7 @@ pub(crate) async fn snapshot(
         version: CLUSTER_VERSION.to_owned(),
     };
     // The hash has its own message, and does not count as remaining.
-    let mut remaining = bytes - HASH_BYTES;
+    let mut remaining = bytes;
     let mut hash = Sha256::new();
     while remaining > 0 {
         let reading = in_thread(move || {
@@ -74,26 +66,14 @@ pub(crate) async fn snapshot(
 }
 
 /// Writes the database to a file without a name. Stops when `client` is closed.
-fn export(
-    api: &Api,
-    source: SnapshotSource,
-    client: &oneshot::Sender<()>,
-) -> io::Result<(Box<dyn Read + Send>, Exported)> {
-    let node = api.admin().unpacker().ok_or(ErrorKind::Unsupported)?;
-    let (scratch_dir, spare_bytes) =
-        (&node.scratch_dir(source.bytes)?, SPARE_BYTES.min(source.bytes));
-    let check = &|| match client.is_closed() {
-        true => Err(ErrorKind::ConnectionAborted.into()),
-        false => node.scratch_dir(spare_bytes).map(drop),
-    };
-    let mut file = tempfile::tempfile_in(scratch_dir)?;
-    let export =
-        Export { scratch_dir, has_rest: true, quota_bytes: api.options.quota_bytes, check };
-    let pace = &|file| node.pace_writing(file);
-    let exported =
-        export.write_without_hash(&file, pace, |container| node.unpack(source, container))?;
-    file.rewind()?;
-    Ok((node.pace_sending(file), exported))
+fn export(api: &Api, source: SnapshotSource, client: &oneshot::Sender<()>) -> io::Result<Database> {
+    let write = api.write_database.ok_or(ErrorKind::Unsupported)?;
+    write(DatabaseRequest {
+        node: api.admin(),
+        source,
+        quota_bytes: api.options.quota_bytes,
+        is_canceled: &|| client.is_closed(),
+    })
 }
 
 /// Reads as many messages as the pacing allows at once, and at least one.

@@ -16,15 +16,17 @@ use crate::status::{Code, Status};
 
 /// A client with the permissions of the node itself. It has no streams, and no RPCs with long responses.
 #[derive(Debug)]
-pub(crate) struct InProcess(Arc<Api>);
+pub struct InProcess(Arc<Api>);
 
 impl InProcess {
-    pub(crate) fn new(service: Arc<dyn Service>, admin: Arc<dyn Admin>) -> Self {
+    /// Returns a client of this node.
+    pub fn new(service: Arc<dyn Service>, admin: Arc<dyn Admin>) -> Self {
         let server = Server::new(Config::new(service, admin));
-        Self(Arc::new(Api::new(server, Options::default(), RPCS.len())))
+        Self(Arc::new(Api::new(server, Options::default(), RPCS.len(), None)))
     }
 
-    pub(crate) async fn call<Q: Message, R: Message>(
+    /// Runs one RPC.
+    pub async fn call<Q: Message, R: Message>(
         &self,
         method: Method<Q, R>,
         request: &Q,

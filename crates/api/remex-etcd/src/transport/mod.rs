@@ -29,16 +29,21 @@ use remex_model::auth::Need;
 use remex_model::{AlarmKind, Limits};
 use remex_server::{Class, Protocol, Server};
 
-pub(crate) use self::in_process::InProcess;
+pub use self::in_process::InProcess;
 use self::table::{RPCS, Rpc};
 use crate::api::{Api, Options};
 use crate::context::Context;
+use crate::database::WriteDatabase;
 use crate::space;
 use crate::status::Status;
 
 /// Returns the protocols that serve etcd's API on a listener of `server`.
-pub fn protocols(server: &Arc<Server>, options: Options) -> Vec<Arc<dyn Protocol>> {
-    let api = Arc::new(Api::new(Arc::clone(server), options, RPCS.len()));
+pub fn protocols(
+    server: &Arc<Server>,
+    options: Options,
+    write_database: WriteDatabase,
+) -> Vec<Arc<dyn Protocol>> {
+    let api = Arc::new(Api::new(Arc::clone(server), options, RPCS.len(), Some(write_database)));
     server.add_metrics(Arc::downgrade(&api));
     if api.options.quota_bytes.is_some() {
         tokio::spawn(space::watch_quota(Arc::downgrade(&api)));

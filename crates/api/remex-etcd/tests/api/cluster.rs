@@ -97,7 +97,9 @@ impl Cluster {
         let listener = TcpListener::bind(address).await.expect("the port is free");
         let config =
             ServerConfig { options: http, ..ServerConfig::new(node.service(), node.admin()) };
-        let protocols = move |server: &_| remex_etcd::protocols(server, etcd);
+        let protocols = move |server: &_| {
+            remex_etcd::protocols(server, etcd, remex_migrate::export::write_on_node)
+        };
         let server = remex_http::serve_with([listener.into()], config, protocols, pending());
         self.nodes.attach(NAMES[number], server);
     }

@@ -4,10 +4,10 @@ use std::io::Write;
 use std::time::Duration;
 
 use remex_etcd::Status;
-use remex_etcd::import::{EtcdSnapshot, Importer, Link};
 use remex_etcd::proto::{
     CompactionRequest, Empty, HashKvRequest, RangeRequest, WatchCreateRequest, event_type, method,
 };
+use remex_migrate::import::{EtcdSnapshot, Importer, Link};
 use remex_testkit::wait::{self, soon};
 
 use crate::cluster::{Cluster, bytes};

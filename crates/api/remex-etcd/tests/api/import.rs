@@ -2,13 +2,13 @@
 
 use prost::Message;
 use remex_etcd::client::Client;
-use remex_etcd::import::EtcdSnapshot;
 use remex_etcd::proto::method::{IMPORT, LEASE_TIME_TO_LIVE, PREPARE_IMPORT, PUT, RANGE, SNAPSHOT};
 use remex_etcd::proto::{
     Empty, ImportRequest, KeyValue, LeaseTimeToLiveRequest, LeaseTimeToLiveResponse,
     PrepareImportRequest, PutRequest, RangeRequest,
 };
 use remex_etcd::{Code, Status};
+use remex_migrate::import::EtcdSnapshot;
 use remex_testkit::wait::soon;
 use sha2::{Digest, Sha256};
 

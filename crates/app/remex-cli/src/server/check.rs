@@ -6,11 +6,11 @@ use std::path::Path;
 use remex::{Config, Node, Security};
 use remex_input::hint::NodeOption::{self, Listen, PeerListen};
 use remex_input::lookup;
+use remex_migrate::adopt::{Adoption, Rehearsal};
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
 use rustix::process::{Pid, test_kill_process};
 
-use super::adopt::{Adoption, Rehearsal};
 use super::etcd::{EtcdSettings, force, member, sockets};
 use super::settings::{Layers, Server, with_placeholders};
 use super::writable::check_writable;
@@ -125,7 +125,7 @@ fn describe_data(
         (Some((adoption, wanted)), _) => {
             // A directory of a node that cannot start would only take space.
             let kind = if findings.problems.is_empty() { wanted } else { Rehearsal::Check };
-            let lines = adoption.rehearse(node, etcd, kind)?;
+            let lines = super::adopt::rehearse(adoption, node, etcd, kind)?;
             findings.is_prepared = kind == Rehearsal::Prepare && !adoption.is_complete;
             lines
         }

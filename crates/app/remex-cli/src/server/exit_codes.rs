@@ -24,3 +24,13 @@ pub(crate) fn failed(fatal: Fatal) -> Failure {
         Fatal::Failed(_) => Failure::new(Exit::Failure, fatal).of_data(),
     }
 }
+
+impl From<remex_migrate::Failure> for Failure {
+    fn from(failure: remex_migrate::Failure) -> Self {
+        match failure {
+            remex_migrate::Failure::Refused(text) => Self::new(Exit::Protected, text),
+            remex_migrate::Failure::Failed(text) => Self::new(Exit::Failure, text),
+            remex_migrate::Failure::Node(error) => not_opened(error),
+        }
+    }
+}

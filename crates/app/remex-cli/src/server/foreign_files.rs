@@ -8,8 +8,8 @@ use std::path::Path;
 
 use remex::offline::{self, Contents};
 use remex::{Config, OpenError};
+use remex_migrate::adopt::Adoption;
 
-use super::adopt::Adoption;
 use super::not_opened;
 use super::settings::{Layers, Server};
 use crate::terminal::exit::{Exit, Failure};

@@ -2,18 +2,16 @@
 //!
 //! `remex serve` and `remex as` call [`run()`]. This module imports no command.
 
-pub(crate) mod adopt;
+mod adopt;
 mod announce;
 mod audit_file;
 mod bind;
 pub(crate) mod check;
-pub(crate) mod conversion;
 pub(crate) mod etcd;
 mod exit_codes;
 pub(crate) mod foreign_files;
 mod join;
 pub(crate) mod logs;
-pub(crate) mod lost_accounts;
 pub(crate) mod mirror;
 mod notify;
 mod peers;

@@ -13,19 +13,19 @@ use remex::{Config, Fatal, Node, OpenError, SecurityOptions, offline};
 use remex_dialects::IMITATED_STORES;
 use remex_http::{Listener, NonHttpProtocol, Options, Port, ServerConfig, ServerTls};
 use remex_input::hint::NodeOption::{self, Listen};
+use remex_migrate::adopt::Adoption;
+use remex_migrate::import::{NodeImporter, ProgressLog};
 use tokio::runtime::Builder;
 use tokio::sync::oneshot;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::timeout;
 
-use super::adopt::Adoption;
 use super::announce::{Addresses, announce, client_url};
 use super::bind::bind;
 use super::etcd::sockets::Sockets;
 use super::etcd::{EtcdSettings, force, member};
 use super::exit_codes::{failed, not_opened};
 use super::logs::{LogFormat, Logs};
-use super::mirror::{Importer, ProgressLog};
 use super::notify::Notifier;
 use super::peers::{PeerConnections, look_up_peer};
 use super::settings::{Flags, Layers, Server};
@@ -173,7 +173,7 @@ async fn serve(
     stop.certificates.clone_from(&config.security.tls);
     let log = ProgressLog::default();
     let progress = |progress| log.write(progress);
-    let importer = source.map(|source| Box::pin(Importer::begin(source, &node, &progress)));
+    let importer = source.map(|source| Box::pin(NodeImporter::begin(source, &node, &progress)));
     let importer = OptionFuture::from(importer).await.transpose()?;
 
     let _audit_file = audit_file::start(server.audit_file.as_deref(), node.admin())?;
@@ -184,7 +184,8 @@ async fn serve(
     let mut etcd = server.etcd.as_ref().map(|etcd| etcd.api.clone()).unwrap_or_default();
     etcd.election_timeout = Duration::from_millis(config.election_timeout_ms);
     etcd.has_peer_tls = config.security.tls.is_some();
-    let etcd = move |server: &_| remex_etcd::protocols(server, etcd);
+    let etcd =
+        move |server: &_| remex_etcd::protocols(server, etcd, remex_migrate::export::write_on_node);
     let mut ports: Vec<Port> = listeners.into_iter().map(Port::from).collect();
     let (mut http, mut announcing) = (http_config(&node, &config, logs, server), JoinSet::new());
     let _more_peers = sockets.attach(&mut ports, &node);
@@ -209,7 +210,7 @@ async fn serve(
         fatal = node.failed() => return Err(not_running(server, fatal)),
         ended = &mut http => return Err(not_served(ended.map_err(io::Error::other).flatten())),
         Err(failure) = background => Err(failure),
-        Some(failure) = OptionFuture::from(importer.map(|it| Box::pin(it.run()))) => Err(failure),
+        Some(failure) = OptionFuture::from(importer.map(|it| Box::pin(it.run()))) => Err(failure.into()),
     };
     tracing::info!(target: LOG_TARGET, "stopping the node");
     announcing.abort_all();
@@ -241,7 +242,7 @@ async fn stop_in_time(
 /// Takes over the data of etcd, if the node has any. Returns the lock on its database.
 async fn adopt(adoption: Option<Adoption>, server: &Server) -> Result<Option<File>, Failure> {
     match adoption {
-        Some(adoption) => adoption.run(server).await,
+        Some(adoption) => super::adopt::run(&adoption, server).await,
         None => Ok(None),
     }
 }

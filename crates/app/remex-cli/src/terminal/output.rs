@@ -8,6 +8,7 @@ use std::sync::LazyLock;
 
 use clap::{ColorChoice, ValueEnum};
 pub(crate) use remex_input::size::format as size;
+pub(crate) use remex_input::text::counted;
 use serde::Serialize;
 
 use super::exit::{Exit, Failure};
@@ -221,11 +222,6 @@ pub(crate) fn fields<'a>(fields: impl IntoIterator<Item = (&'a str, String)>) ->
     let rows: Vec<_> =
         fields.into_iter().map(|(name, value)| vec![name.to_owned(), value]).collect();
     table::format(&rows, width::of_output())
-}
-
-/// Returns a number with a noun, such as `1 key` or `2 keys`.
-pub(crate) fn counted(count: u64, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 #[cfg(test)]

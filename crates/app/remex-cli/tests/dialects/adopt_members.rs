@@ -5,7 +5,7 @@ use std::fs;
 use std::net::SocketAddr;
 use std::process::Command;
 
-use remex_etcd::import::EtcdMember;
+use remex_migrate::import::EtcdMember;
 use remex_model::MemberRole;
 use remex_testkit::cluster::{CommandOutput, new_command};
 use remex_testkit::wait;

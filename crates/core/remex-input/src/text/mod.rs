@@ -190,3 +190,8 @@ fn unify_lines(text: &str) -> String {
     let lines = lines.map(|line| line.trim_start_matches(BYTE_ORDER_MARK).trim_end_matches('\r'));
     lines.collect::<Vec<_>>().join("\n")
 }
+
+/// Returns a number with a noun, such as `1 key` or `2 keys`.
+pub fn counted(count: u64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}

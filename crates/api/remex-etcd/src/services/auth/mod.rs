@@ -3,7 +3,6 @@
 //! This module decides no access to keys. It checks a change against the current rules only to choose etcd's error, and the
 //! state machine checks it again.
 
-pub(crate) mod permission;
 mod role;
 mod user;
 

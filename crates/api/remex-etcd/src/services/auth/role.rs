@@ -5,8 +5,9 @@
 
 use remex_model::auth::{Name, Need, Permission, RuleChange};
 
-use super::{change, current_rules, find_role, own_rules, permission};
+use super::{change, current_rules, find_role, own_rules};
 use crate::context::Context;
+use crate::permission;
 use crate::proto::{
     self, Empty, HeaderResponse, NameRequest, RoleGetResponse, RoleGrantPermissionRequest,
     RoleRequest, RoleRevokePermissionRequest, RolesResponse, permission_type,

@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use remex_etcd::import::{EtcdMember, Importer, Link};
 use remex_etcd::proto::{RangeRequest, method};
+use remex_migrate::import::{EtcdMember, Importer, Link};
 use remex_testkit::wait;
 
 use super::etcd::Etcd;

@@ -2,9 +2,8 @@
 //!
 //! As in etcd, the option acts at every start, and has no effect on a directory without data.
 
-use remex::offline::adoption::Origin;
 use remex::{Config, offline};
-use remex_model::{Member, MemberRole};
+use remex_migrate::adopt::log_removal;
 
 use crate::server::not_opened;
 use crate::terminal::exit::{Exit, Failure};
@@ -21,19 +20,4 @@ pub(crate) async fn remove_other_members(config: &Config) -> Result<(), Failure>
     let removed = task.await.map_err(|error| Failure::new(Exit::Failure, error))?;
     removed.map_err(not_opened)?.iter().for_each(log_removal);
     Ok(())
-}
-
-/// Removes the other members from those of etcd, so that an adoption waits for none of them.
-pub(crate) fn keep_only_own(origin: &mut Origin) {
-    for (other, _) in origin.members.extract_if(.., |(member, _)| member.id != origin.id) {
-        log_removal(&other);
-    }
-    for (_, role) in &mut origin.members {
-        *role = MemberRole::Voter;
-    }
-}
-
-fn log_removal(member: &Member) {
-    let Member { name, id, peer_address, .. } = member;
-    tracing::info!(member = %name, %id, address = %peer_address, "removed a member by force");
 }

@@ -6,9 +6,9 @@ use std::{fs, io};
 use remex::{Config, offline};
 use remex_input::address::Address;
 use remex_input::hint::NodeOption::{DataDir, Name};
+use remex_input::private_file;
 
 use super::EtcdSettings;
-use crate::private_file;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::shell::quoted;
 

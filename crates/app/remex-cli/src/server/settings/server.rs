@@ -15,7 +15,7 @@ use super::{definitions as setting, ports};
 use crate::server::etcd::{ClientAddress, EtcdSettings};
 use crate::server::logs::{LogFilter, LogFormat};
 use crate::server::mirror::MirrorSettings;
-use crate::server::mirror::source::SourceOptions;
+use crate::server::mirror::SourceOptions;
 use crate::terminal::exit::Failure;
 
 /// The settings of a server.

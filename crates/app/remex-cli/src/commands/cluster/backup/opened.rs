@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use remex::offline::SnapshotReader;
-use remex_etcd::import::EtcdVersions;
 use remex_kube::undo::Backup;
+use remex_migrate::import::EtcdVersions;
 use remex_model::{Error, ErrorCode, KeyRange, List, ListResponse, Moment, Revision};
 use tempfile::TempDir;
 

@@ -9,13 +9,13 @@ use remex::backup::{self, BackupFile, Destination};
 use remex_client::{Backups, Call, Member, Response};
 use remex_input::lookup;
 use remex_input::path::expand_home;
+use remex_input::private_file;
 use tempfile::TempDir;
 
 use super::report::{api_time, local_time, spinner};
 use crate::commands::cluster::snapshot::verify::check_file;
 use crate::commands::dry_run::refused;
 use crate::options::Globals;
-use crate::private_file;
 use crate::requester::Requester;
 use crate::s3;
 use crate::terminal::exit::{Exit, Failure};

@@ -8,10 +8,10 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use remex::{Config, offline};
-use remex_etcd::import::{Link, Summary};
 use remex_etcd::proto::PrepareImportRequest;
+use remex_migrate::conversion::{create_snapshot, failed};
+use remex_migrate::import::{Link, Summary};
 
-use crate::server::conversion::{create_snapshot, failed};
 use crate::terminal::exit::Failure;
 
 /// Creates a data directory with the data that `fill` imports.

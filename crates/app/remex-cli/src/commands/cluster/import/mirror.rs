@@ -1,8 +1,8 @@
 //! `remex import --mirror` and `--end-mirror`.
 
 use remex_client::Call;
-use remex_etcd::import::{Error, Link, Mirror, Start};
 use remex_etcd::proto::MirrorResponse;
+use remex_migrate::import::{Error, Link, Mirror, Start};
 
 use super::report::{self, Reporter};
 use crate::commands::cluster::status::mirror::{MirrorStatus, describe_time};

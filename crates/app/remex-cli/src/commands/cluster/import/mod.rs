@@ -16,10 +16,11 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use remex_client::{DeletePrefix, Deleted};
-use remex_etcd::import::{
+use remex_input::lookup;
+use remex_migrate::import::{
     self, Credentials, EtcdSnapshot, Importer, KeptAccounts, Link, Mirror, Start, Summary,
 };
-use remex_input::lookup;
+use remex_migrate::lost_accounts;
 use remex_model::{ClusterVersion, Key};
 use remex_ops::import::{ImportFormat, ImportOptions};
 
@@ -30,8 +31,7 @@ use crate::commands::dry_run;
 use crate::commands::transfer::counted;
 use crate::options::Globals;
 use crate::requester::Requester;
-use crate::server::lost_accounts;
-use crate::server::mirror::source::SourceOptions;
+use crate::server::mirror::SourceOptions;
 use crate::stop::{Input, Stop};
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};

@@ -7,8 +7,8 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
-use remex_etcd::import::{Error, Progress, Summary};
 use remex_etcd::{Code, Status};
+use remex_migrate::import::{Error, Progress, Summary};
 
 use crate::options::Globals;
 use crate::terminal::exit::{Exit, Failure};

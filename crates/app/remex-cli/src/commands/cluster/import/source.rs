@@ -3,8 +3,8 @@
 use std::fs::File;
 use std::path::Path;
 
-use remex_etcd::import::EtcdSnapshot;
 use remex_input::lookup::{self, Need};
+use remex_migrate::import::EtcdSnapshot;
 
 use crate::commands::cluster::snapshot::verify::read_start;
 use crate::terminal::exit::{Exit, Failure};

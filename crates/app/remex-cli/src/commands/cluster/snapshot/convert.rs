@@ -6,8 +6,8 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use remex::offline::{self, SnapshotError};
-use remex_etcd::export::{Export, Exported, NOT_IN_ETCD};
 use remex_input::lookup;
+use remex_migrate::export::{Export, Exported, NOT_IN_ETCD};
 use tokio::sync::oneshot;
 
 use super::save::{directory_of, finish, is_special, not_written, temporary_file};

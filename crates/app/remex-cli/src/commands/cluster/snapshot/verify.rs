@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use remex::offline;
-use remex_etcd::export;
-use remex_etcd::import::EtcdSnapshot;
 use remex_input::text;
+use remex_migrate::export;
+use remex_migrate::import::EtcdSnapshot;
 
 use crate::options::Globals;
 use crate::terminal::exit::{Exit, Failure};

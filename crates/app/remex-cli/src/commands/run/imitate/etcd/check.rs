@@ -1,6 +1,7 @@
 //! `remex as etcd --check`: reports what will differ from etcd, and what would stop the start. It changes nothing.
 //! `--prepare` does the same, and keeps the converted data.
 
+use remex_migrate::adopt::Rehearsal;
 use serde::Serialize;
 
 use super::given::Given;
@@ -9,7 +10,6 @@ use super::table::Support;
 use crate::commands::run::imitate::serve_options::ServeOptions;
 use crate::commands::transfer::counted;
 use crate::options::Globals;
-use crate::server::adopt::Rehearsal;
 use crate::server::check;
 use crate::server::logs::{LogFormat, Logs};
 use crate::server::settings::{Flags, Layers, shown};

@@ -7,6 +7,7 @@ use remex::{Config, SpaceOptions, offline};
 use remex_dialects::Plan;
 use remex_input::path::expand_home;
 use remex_input::time::duration;
+use remex_migrate::adopt::{self, Adoption};
 use remex_model::SettingId;
 use remex_tls::Subject;
 
@@ -15,7 +16,6 @@ use super::given::Given;
 use super::tls::{self, Side};
 use super::urls::{self, Url, resolve_all, resolve_clients};
 use crate::commands::run::imitate::machine::ThisMachine;
-use crate::server::adopt::{self, Adoption};
 use crate::server::etcd::EtcdSettings;
 use crate::server::settings::{self, Flags};
 use crate::terminal::exit::Failure;

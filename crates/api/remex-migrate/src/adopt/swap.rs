@@ -1,0 +1,271 @@
+//! The swap: the first start of Remex on the directory of a stopped etcd. It creates the data directory of the node.
+//!
+//! 1. Convert the database of this member, as far as `--prepare` has not done so.
+//! 2. Ask the other members in rounds, until all voters run Remex.
+//! 3. If this member has the newest log, add the writes in that log, and create the cluster. Otherwise, fetch the missing
+//!    revisions from a member that has finished.
+//!
+//! The operator swaps one member after the other, and clients wait from the moment at which etcd loses its quorum. So a
+//! node reports each problem as early as it can, and converts before it waits for the others.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use remex::Config;
+use remex::offline::adoption::{Adopter, Conversion, Decision, Founding, Origin};
+use remex_input::hint::Hint::EmptyDataAndWait;
+use tokio::net::TcpListener;
+
+use super::convert::Converter;
+use super::progress::Progress;
+use super::{Adoption, FOLDER, Found};
+use crate::Failure;
+use crate::conversion::failed;
+use crate::import::EtcdSnapshot;
+
+const LOG_TARGET: &str = "remex::server::adopt::swap";
+
+/// Pause between two rounds while a voter is missing. A member that still runs etcd logs each of them.
+const PAUSE: Duration = Duration::from_millis(300);
+
+/// Pause between two rounds once all voters run Remex. Clients are waiting then.
+const SHORT_PAUSE: Duration = Duration::from_millis(20);
+
+/// A member that is silent for longer is not just starting.
+const START_TIME: Duration = Duration::from_secs(3);
+
+/// Interval at which a waiting node repeats its reason.
+const REMINDER_INTERVAL: Duration = Duration::from_secs(30);
+
+/// The data of this member in both forms.
+struct OwnData {
+    /// A failure matters only if this member has the newest log.
+    etcd: Result<EtcdSnapshot, Failure>,
+    converter: Converter,
+}
+
+/// The open peer ports of a node, and its settings with the unfinished data directory.
+// Exhaustive: only the program `remex` creates it.
+#[derive(Debug)]
+pub struct PeerPorts {
+    /// Has the name and the certificates of the node.
+    pub config: Config,
+    /// One for each of `--listen-peer-urls`.
+    pub sockets: Vec<TcpListener>,
+}
+
+/// A swap that has read and checked the files of etcd.
+#[derive(Debug)]
+pub struct Swap<'a> {
+    adoption: &'a Adoption,
+    origin: Origin,
+    state: Result<EtcdSnapshot, Failure>,
+}
+
+impl<'a> Swap<'a> {
+    pub(super) fn new(
+        adoption: &'a Adoption,
+        found: Found,
+        accepts_account_loss: bool,
+    ) -> Result<Self, Failure> {
+        let Found { origin, state, loss } = found;
+        if let Some(loss) = loss {
+            tracing::warn!(target: LOG_TARGET, "{loss}");
+        }
+        // Every member checks the accounts, so that the first swapped one refuses while the others still have a quorum in etcd.
+        if let Ok(data) = &state {
+            for loss in adoption.check_accounts(data, accepts_account_loss)? {
+                tracing::warn!(target: LOG_TARGET, "{loss}");
+            }
+        }
+        Ok(Self { adoption, origin, state })
+    }
+
+    /// Returns the name of this member in etcd, which has none before its first start.
+    pub fn stored_name(&self) -> Option<String> {
+        let (own, _) =
+            self.origin.members.iter().find(|(member, _)| member.id == self.origin.id)?;
+        if own.name.is_empty() {
+            return None;
+        }
+        Some(own.name.clone())
+    }
+
+    /// Returns when the data directory in `settings` is complete. `announce` shows each step to the operator.
+    pub async fn run(
+        self,
+        settings: &Config,
+        ports: PeerPorts,
+        announce: fn(&str),
+    ) -> Result<(), Failure> {
+        let Self { adoption, origin, state } = self;
+        let node = adoption.first_config(settings);
+        let mut adopter = Adopter::open(&ports.config, origin, ports.sockets)?;
+        // The conversion can take long, so a node that may not join learns that first.
+        if let Decision::Excluded(name) = adopter.ask().await? {
+            return Err(excluded(adoption, &name));
+        }
+        let engine = adopter.engine();
+        let converting = in_thread(adoption, &node, move |adoption, node| {
+            convert(adoption, node, &engine, state, announce)
+        });
+        let own = converting.await?;
+        match wait(&adopter, announce).await? {
+            Outcome::Create(founding) => {
+                let creating = in_thread(adoption, &node, move |adoption, node| {
+                    create(adoption, node, own, founding, announce)
+                });
+                let conversion = creating.await?;
+                adopter.store(conversion)?;
+            }
+            Outcome::Join(incarnation) => {
+                adopter.join(incarnation);
+                catch_up(&mut adopter, own.converter.conversion).await?;
+            }
+            Outcome::Excluded(name) => return Err(excluded(adoption, &name)),
+        }
+        Ok(adopter.finish(&settings.data_dir).await?)
+    }
+}
+
+/// A final [`Decision`].
+enum Outcome {
+    Create(Founding),
+    /// With the id under which the new cluster lists the data directory of this node.
+    Join(remex_model::Incarnation),
+    Excluded(String),
+}
+
+/// Asks the other members until they have agreed.
+async fn wait(adopter: &Adopter, announce: fn(&str)) -> Result<Outcome, Failure> {
+    let mut logged_reason = String::new();
+    let mut logged_at = Instant::now();
+    // When this node has last seen that another member will create the cluster.
+    let mut followed_at: Option<Instant> = None;
+    loop {
+        let (reason, pause) = match adopter.ask().await? {
+            Decision::Create(founding) => return Ok(Outcome::Create(founding)),
+            Decision::Join(incarnation) => return Ok(Outcome::Join(incarnation)),
+            Decision::Excluded(name) => return Ok(Outcome::Excluded(name)),
+            Decision::Follow(name) => {
+                followed_at = Some(Instant::now());
+                (format!("waiting for {name}, which has the newest data"), SHORT_PAUSE)
+            }
+            // The creator of the cluster closes its port while it starts its node. That is no reason to slow down,
+            // or to alarm the operator.
+            Decision::Missing(_) if followed_at.is_some_and(|at| at.elapsed() < START_TIME) => {
+                (logged_reason.clone(), SHORT_PAUSE)
+            }
+            Decision::Missing(members) => {
+                let reason = format!(
+                    "waiting until all voters run Remex with --adopt: {}; if one cannot start, \
+                     start etcd again, and remove that member first; without a quorum, add \
+                     --force-new-cluster on one member",
+                    members.join(", ")
+                );
+                (reason, PAUSE)
+            }
+        };
+        if reason != logged_reason || logged_at.elapsed() >= REMINDER_INTERVAL {
+            announce(&reason);
+            logged_reason = reason;
+            logged_at = Instant::now();
+        }
+        // A new member ends the pause, because it may be the last voter, and clients are waiting.
+        tokio::time::timeout(pause, adopter.wait_for_newcomer()).await.ok();
+    }
+}
+
+/// Runs long work, while the node keeps responding to the other members and to signals.
+async fn in_thread<T: Send + 'static>(
+    adoption: &Adoption,
+    node: &Config,
+    work: impl FnOnce(&Adoption, &Config) -> Result<T, Failure> + Send + 'static,
+) -> Result<T, Failure> {
+    let adoption = adoption.clone();
+    let node = node.clone();
+    tokio::task::spawn_blocking(move || work(&adoption, &node)).await.map_err(failed)?
+}
+
+/// Converts the database of this member, which has only committed writes. So the result is valid, whichever member has the
+/// newest log.
+fn convert(
+    adoption: &Adoption,
+    node: &Config,
+    engine: &Path,
+    etcd: Result<EtcdSnapshot, Failure>,
+    announce: fn(&str),
+) -> Result<OwnData, Failure> {
+    let not_converted = |error| adoption.not_converted(&error);
+    // Unusable data is no error yet, because this node can fetch everything unless it has the newest log.
+    let etcd = etcd.and_then(|etcd| {
+        adoption.check_state(&etcd, node)?;
+        Ok(etcd)
+    });
+    let progress = Progress::new(announce, Arc::default());
+    let mut converter = Converter::open(engine, node, &progress).map_err(not_converted)?;
+    if let Ok(etcd) = &etcd {
+        converter = converter.convert_stored(etcd, &progress).map_err(not_converted)?;
+    }
+    // The last changes are written only after the agreement, but the operator should learn now that they do not fit.
+    converter.conversion.check_space().map_err(not_converted)?;
+    Ok(OwnData { etcd, converter })
+}
+
+/// Adds the writes in the log, the leases and the accounts. Returns the first state of the cluster.
+fn create(
+    adoption: &Adoption,
+    node: &Config,
+    own: OwnData,
+    founding: Founding,
+    announce: fn(&str),
+) -> Result<Conversion, Failure> {
+    let etcd = own.etcd?;
+    announce("this member has the newest data of etcd, and creates the cluster");
+    let progress = Progress::new(announce, Arc::default());
+    // Clients are waiting, so nothing is written until the state is complete.
+    let before_log = |_: &mut Conversion| Ok(());
+    let converted = own.converter.convert_all(&etcd, &progress, before_log);
+    let mut conversion = converted.map_err(|error| adoption.not_converted(&error))?.conversion;
+    let tables = adoption.found(&mut conversion, founding, &etcd, node)?;
+    tracing::info!(
+        target: LOG_TARGET,
+        keys = etcd.keys(),
+        leases = tables.leases.len(),
+        users = tables.rules.users.len(),
+        revision = conversion.revision().get(),
+        "converted the data of etcd"
+    );
+    Ok(conversion)
+}
+
+/// Completes the conversion with the data of the cluster. If that fails, the node starts empty, and fetches a snapshot.
+async fn catch_up(adopter: &mut Adopter, mut conversion: Conversion) -> Result<(), Failure> {
+    let own_revision = conversion.revision();
+    match adopter.catch_up(&mut conversion).await {
+        Ok(()) => {
+            let fetched = conversion.revision().get() - own_revision.get();
+            tracing::info!(
+                target: LOG_TARGET,
+                fetched,
+                "the cluster has adopted the data of etcd; this node has all its revisions"
+            );
+            Ok(adopter.store(conversion)?)
+        }
+        Err(reason) => {
+            tracing::warn!(target: LOG_TARGET, %reason, "the cluster has adopted the data of etcd; this node cannot use its own copy, and fetches all of it");
+            Ok(())
+        }
+    }
+}
+
+/// Returns the error for a cluster that was created without the present data of this member.
+fn excluded(adoption: &Adoption, name: &str) -> Failure {
+    let cause = format!("{name} runs Remex with the data of an earlier adoption");
+    adoption.refuse(cause).remedy(format!(
+        "to continue with the data of etcd, stop all members, and move {} away on each; to \
+         continue with the data of {name}, start this node with {EmptyDataAndWait}",
+        adoption.quote(FOLDER)
+    ))
+}

@@ -1,0 +1,162 @@
+use prost::Message;
+use remex_etcd::proto::{
+    AlarmRequest, DeleteRangeRequest, LeaseId, Permission, PutRequest, alarm_action, alarm_type,
+    permission_type,
+};
+
+use super::access::Sender;
+use super::frame::Record;
+use super::log::{CHECKSUM, ENTRY, Entry, METADATA, Owner, Position, SNAPSHOT, SnapshotMark};
+use super::request::{Action, Request};
+use super::*;
+use crate::import::accounts::{Role, User};
+use crate::import::snapshot::tests::{database, read};
+
+/// The kind and the data of a record.
+pub(super) type Content = (i64, Vec<u8>);
+
+pub(super) fn encode(records: &[Content]) -> Vec<u8> {
+    let owner = Owner { member: 1, cluster: 2 }.encode_to_vec();
+    let (mut file, mut checksum) = (Vec::new(), 0);
+    for (kind, data) in [(CHECKSUM, Vec::new()), (METADATA, owner)].iter().chain(records) {
+        checksum = crc32c::crc32c_append(checksum, data);
+        let record = Record { kind: *kind, checksum, data: data.clone().into() }.encode_to_vec();
+        let (length, padded) = (record.len() as u64, record.len().next_multiple_of(8) as u64);
+        file.extend((length | ((0x80 + padded - length) << 56)).to_le_bytes());
+        file.extend(record);
+        file.resize(file.len().next_multiple_of(8), 0);
+    }
+    file
+}
+
+/// Reads the log of a database that has applied the entry 10.
+pub(super) fn read_log(files: &[&[u8]]) -> io::Result<Log> {
+    let folder = tempfile::tempdir()?;
+    for (number, file) in files.iter().enumerate() {
+        fs::write(folder.path().join(format!("{number}.wal")), file)?;
+    }
+    Log::read(folder.path(), 10)
+}
+
+fn entry(term: u64, index: u64, action: Option<Action>) -> Content {
+    let sender = Some(Sender { user: "ann".into(), revision: 1 });
+    let data = Request { sender, action }.encode_to_vec().into();
+    (ENTRY, Entry { kind: 0, term, index, data }.encode_to_vec())
+}
+
+fn put(key: &'static str, value: &str) -> Option<Action> {
+    let value = value.to_owned().into();
+    Some(Action::Put(PutRequest { key: key.into(), value, ..PutRequest::default() }))
+}
+
+pub(super) fn mark(term: u64, index: u64) -> Content {
+    (SNAPSHOT, SnapshotMark { index, term }.encode_to_vec())
+}
+
+/// The revision is 9. The key `a` has the revision 5 and the lease 7, and `c` has the revision 2.
+fn state() -> EtcdSnapshot {
+    read(&database([4, 5])).unwrap()
+}
+
+/// Returns all keys with their revisions after the log.
+fn replay(state: &mut EtcdSnapshot, records: &[Content]) -> io::Result<String> {
+    let (log, mut replay) = (read_log(&[&encode(records)])?, Replay::new(state, Alarms::new()));
+    replay.complete_applied(&log)?;
+    replay.run(&log)?;
+    let keys = state.records().map(Result::unwrap);
+    Ok(keys.map(|kv| format!("{}{} ", kv.key.escape_ascii(), kv.mod_revision)).collect())
+}
+
+#[test]
+fn entry_of_a_new_leader_replaces_the_rest_of_the_log() {
+    let records = [(1, 11, "x"), (1, 12, "old"), (1, 13, "old"), (2, 12, "y")];
+    let records = records.map(|(term, index, key)| entry(term, index, put(key, "")));
+    assert_eq!(replay(&mut state(), &records).unwrap(), "a5 c2 x10 y11 ");
+}
+
+#[test]
+fn only_the_last_write_may_be_incomplete() {
+    let records = [11, 12].map(|index| entry(1, index, put("x", &"v".repeat(2000))));
+    let (whole, first) = (encode(&records), encode(&records[..1]).len());
+    let mut torn = whole.clone();
+    torn[2560..3072].fill(0);
+    for file in [&torn[..], &whole[..first + 3], &whole[..first + 100]] {
+        assert_eq!(read_log(&[file]).unwrap().last, Position { term: 1, index: 11 });
+        assert!(read_log(&[file, &encode(&[])]).is_err());
+    }
+    let mut with_hole = whole.clone();
+    with_hole[512..1024].fill(0);
+    assert!(read_log(&[&with_hole]).is_err());
+    for at in [1000, 3000] {
+        let mut flipped = whole.clone();
+        flipped[at] ^= 1;
+        assert!(read_log(&[&flipped]).unwrap_err().to_string().contains("0.wal: the record at"));
+    }
+}
+
+#[test]
+fn damage_never_shortens_a_log_silently() {
+    let mut whole = encode(&[11, 12, 13].map(|index| entry(1, index, put("x", "value"))));
+    let used = encode(&[11, 12].map(|index| entry(1, index, put("x", "value")))).len();
+    whole.resize(4096, 0);
+    for (at, mask) in (0..used).flat_map(|at| [(at, 4), (at, 255), (at, whole[at])]) {
+        let mut file = whole.clone();
+        file[at] ^= mask;
+        let end = Position { term: 1, index: 13 };
+        assert!(read_log(&[&file]).ok().is_none_or(|log| log.last == end), "{at} {mask}");
+    }
+}
+
+#[test]
+fn missing_and_unknown_entries_are_errors() {
+    for (record, expected) in [
+        (entry(1, 12, put("x", "")), "has the entry 11"),
+        (mark(2, 50), "has the entry 11"),
+        (entry(1, 11, None), "only etcd can apply it"),
+    ] {
+        let error = replay(&mut state(), &[record]).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn entry_whose_index_was_stored_too_early_is_applied_once() {
+    let state = &mut state();
+    for _ in 0..2 {
+        assert_eq!(replay(state, &[entry(1, 10, put("x", "1"))]).unwrap(), "a5 c2 x10 ");
+    }
+}
+
+#[test]
+fn refused_requests_change_nothing() {
+    let state = &mut state();
+    let permissions = [("d", "f"), ("b", "d")].map(|(key, end)| Permission {
+        perm_type: permission_type::WRITE,
+        key: key.into(),
+        range_end: end.into(),
+    });
+    state.accounts.is_enabled = true;
+    state.accounts.roles.push(Role { name: "app".into(), permissions: permissions.into() });
+    let user = User { name: "ann".into(), roles: vec!["app".into()], ..User::default() };
+    state.accounts.users.push(user);
+    let delete = |end: &'static str, prev_kv| {
+        Some(Action::Delete(DeleteRangeRequest { key: "c".into(), range_end: end.into(), prev_kv }))
+    };
+    let alarm = |action| {
+        Some(Action::Alarm(AlarmRequest { action, member_id: 1, alarm: alarm_type::NOSPACE }))
+    };
+    let actions = [
+        delete("f", false),
+        put("e", ""),
+        put("f", ""),
+        delete("g", false),
+        delete("f", true),
+        Some(Action::Revoke(LeaseId { id: 7 })),
+        alarm(alarm_action::ACTIVATE),
+        put("b", ""),
+        alarm(alarm_action::DEACTIVATE),
+        put("d", ""),
+    ];
+    let records: Vec<_> = (11..).zip(actions).map(|(index, it)| entry(1, index, it)).collect();
+    assert_eq!(replay(state, &records).unwrap(), "a5 d12 e11 ");
+}

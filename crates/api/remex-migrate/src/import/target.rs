@@ -1,0 +1,321 @@
+//! [`Target`]: writes to Remex in steps, and keeps the imported leases alive.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use bytes::Bytes;
+use prost::Message;
+use remex_etcd::Status;
+use remex_etcd::proto::method::{COMPACT, IMPORT, LEASE_LEASES, PREPARE_IMPORT};
+use remex_etcd::proto::{
+    CompactionRequest, Empty, ImportRequest, KeyValue, LeaseTimeToLiveResponse,
+    PrepareImportRequest,
+};
+use remex_model::Import;
+use tokio::time::Instant;
+
+use super::link::Link;
+use super::snapshot::{EtcdSnapshot, TTL_MIN_S};
+use super::{Error, Progress};
+
+/// During the import, a lease lives this much longer than its time to live. Only etcd decides when it ends, unless the
+/// import is killed.
+const HOLD_S: i64 = 120;
+
+/// Interval at which the import extends all leases.
+const EXTENSION_INTERVAL: Duration = Duration::from_secs(20);
+
+/// A step with several revisions, or with keys of a copy, ends at this size.
+pub(super) const STEP_BYTES: usize = 512 * 1024;
+
+/// Maximum size of an encoded lease.
+const LEASE_BYTES_MAX: usize = 32;
+
+/// Size of the fields of a request apart from its changes.
+const REQUEST_FIELDS_BYTES: usize = 64;
+
+#[derive(Debug)]
+pub(super) struct Target {
+    pub(super) link: Link,
+    /// The time to live of each imported lease, in seconds.
+    pub(super) leases: BTreeMap<i64, i64>,
+    /// The revision of Remex after the last step.
+    pub(super) revision: i64,
+    /// Number of imported keys that exist.
+    pub(super) keys: u64,
+    /// The revision of the last copied snapshot.
+    pub(super) snapshot_revision: i64,
+    request_bytes_max: usize,
+    extended: Instant,
+}
+
+impl Target {
+    pub(super) fn new(link: Link) -> Self {
+        let extended = Instant::now();
+        Self {
+            link,
+            leases: BTreeMap::new(),
+            revision: 0,
+            keys: 0,
+            snapshot_revision: 0,
+            request_bytes_max: 0,
+            extended,
+        }
+    }
+
+    /// Writes the keys and leases of a snapshot. Writes nothing if the cluster is not empty or its limits are too low.
+    pub(super) async fn copy(
+        &mut self,
+        snapshot: &EtcdSnapshot,
+        replace: bool,
+        progress: &dyn Fn(Progress),
+    ) -> Result<(), Error> {
+        if let Some(id) = snapshot.find_negative_lease() {
+            return Err(Error::NegativeLease(id));
+        }
+        let request = PrepareImportRequest { replace, ..snapshot.needs() };
+        let prepared = self.link.call(PREPARE_IMPORT, &request).await.map_err(Error::Target)?;
+        self.request_bytes_max = usize::try_from(prepared.request_bytes_max).unwrap_or(usize::MAX);
+        // Clients of the cluster must notice the copy, so it needs a revision that they have not seen.
+        let is_new = prepared.revision == 1;
+        let revision = snapshot.revision.max(prepared.revision + i64::from(!is_new));
+        (self.keys, self.snapshot_revision) = (snapshot.keys(), snapshot.revision);
+        self.leases.clone_from(&snapshot.leases);
+        self.end_other_leases().await?;
+        self.write_all_leases(HOLD_S).await?;
+        if is_new {
+            self.copy_to_new_store(snapshot, progress).await?;
+        } else {
+            self.copy_keys(snapshot, revision, progress).await?;
+        }
+        progress(Progress::Copying { keys: snapshot.keys(), total: snapshot.keys() });
+        Ok(())
+    }
+
+    /// Copies the keys and the compaction mark. The changes of the last revision get a step of their own, so that a watch can
+    /// start with them.
+    async fn copy_to_new_store(
+        &mut self,
+        snapshot: &EtcdSnapshot,
+        progress: &dyn Fn(Progress),
+    ) -> Result<(), Error> {
+        let revision = snapshot.revision;
+        match self.read_last_step(snapshot)? {
+            Some(mut last) if revision > 1 => {
+                self.copy_keys(snapshot, revision - 1, progress).await?;
+                // After an empty copy, the store would not know that the revision has no changes.
+                let is_copy = last.count > 0;
+                self.write_changes(&mut last, revision, is_copy).await?;
+            }
+            _ => self.copy_keys(snapshot, revision, progress).await?,
+        }
+        if snapshot.compacted <= 0 {
+            return Ok(());
+        }
+        let request = CompactionRequest { revision: snapshot.compacted, physical: false };
+        match self.link.call(COMPACT, &request).await {
+            // A repeated request finds its own mark.
+            Err(status) if status != Status::COMPACTED => Err(Error::Target(status)),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the changes of the last revision, if they fit into one request.
+    fn read_last_step(&self, snapshot: &EtcdSnapshot) -> Result<Option<Changes>, Error> {
+        let Some(keys) = snapshot.last_changed_keys() else { return Ok(None) };
+        let mut step = Changes::default();
+        for key in keys {
+            let change = snapshot.last_change_of(key).map_err(Error::File)?;
+            if !step.has_space(std::slice::from_ref(&change), self.request_bytes_max) {
+                return Ok(None);
+            }
+            step.push(&change);
+        }
+        Ok(Some(step))
+    }
+
+    /// Copies the keys that have not changed after a revision, which becomes the revision of the store.
+    async fn copy_keys(
+        &mut self,
+        snapshot: &EtcdSnapshot,
+        revision: i64,
+        progress: &dyn Fn(Progress),
+    ) -> Result<(), Error> {
+        let mut step = Changes::default();
+        let mut keys = 0;
+        for record in snapshot.records() {
+            let record = record.map_err(Error::File)?;
+            if record.mod_revision > revision {
+                continue;
+            }
+            if !step.has_space(std::slice::from_ref(&record), self.step_bytes()) {
+                // The store could take the step that raises its revision for all changes of that revision.
+                if self.revision < revision {
+                    self.write_changes(&mut Changes::default(), revision, true).await?;
+                }
+                self.write_changes(&mut step, revision, true).await?;
+                progress(Progress::Copying { keys, total: snapshot.keys() });
+                self.extend_leases().await?;
+            }
+            step.push(&record);
+            keys += 1;
+        }
+        self.write_changes(&mut step, revision, true).await
+    }
+
+    /// Repeats the changes of complete revisions. A revision is split only if it does not fit into one request.
+    pub(super) async fn repeat(&mut self, changes: &[KeyValue]) -> Result<(), Error> {
+        let (mut step, mut last) = (Changes::default(), 0);
+        for revision in changes.chunk_by(|a, b| a.mod_revision == b.mod_revision) {
+            if !step.has_space(revision, self.step_bytes()) {
+                self.write_changes(&mut step, last, false).await?;
+            }
+            for change in revision {
+                if !step.has_space(std::slice::from_ref(change), self.request_bytes_max) {
+                    self.write_changes(&mut step, last, false).await?;
+                }
+                step.push(change);
+                last = change.mod_revision;
+                // A new key has the version 1, and a delete the version 0.
+                self.keys += u64::from(change.version == 1);
+                self.keys = self.keys.saturating_sub(u64::from(change.version == 0));
+            }
+        }
+        if step.count > 0 { self.write_changes(&mut step, last, false).await } else { Ok(()) }
+    }
+
+    /// Raises the revision of Remex to at least `revision`. Keeps the history only if Remex is not ahead of `etcd_revision`.
+    /// Otherwise, earlier watches may have received only the first step of the copy, and their clients must list again.
+    pub(super) async fn skip_to(&mut self, revision: i64, etcd_revision: i64) -> Result<(), Error> {
+        let is_copy = self.revision > etcd_revision;
+        let revision = revision.max(self.revision + 1);
+        self.write(ImportRequest { revision, is_copy, ..ImportRequest::default() }).await
+    }
+
+    /// Updates [`Target::revision`], which the writes of other clients raise too.
+    pub(super) async fn read_revision(&mut self) -> Result<(), Error> {
+        self.write(ImportRequest::default()).await
+    }
+
+    /// Adds leases, each with its time to live in seconds.
+    pub(super) async fn add_leases(&mut self, leases: &[(i64, i64)]) -> Result<(), Error> {
+        self.leases.extend(leases.iter().copied());
+        self.write_leases(leases, Some(HOLD_S)).await
+    }
+
+    /// Ends the imported leases except these.
+    pub(super) async fn retain_leases(&mut self, live: &BTreeSet<i64>) -> Result<(), Error> {
+        let ended: Vec<_> = self.leases.extract_if(.., |id, _| !live.contains(id)).collect();
+        self.write_leases(&ended, None).await
+    }
+
+    /// Ends the leases that remain from replaced keys, or from an earlier copy.
+    async fn end_other_leases(&mut self) -> Result<(), Error> {
+        let listed = self.link.call(LEASE_LEASES, &Empty {}).await.map_err(Error::Target)?;
+        let others = listed.leases.iter().filter(|lease| !self.leases.contains_key(&lease.id));
+        let others: Vec<_> = others.map(|lease| (lease.id, TTL_MIN_S)).collect();
+        self.write_leases(&others, None).await
+    }
+
+    /// Extends all leases if that is due.
+    pub(super) async fn extend_leases(&mut self) -> Result<(), Error> {
+        if self.extended.elapsed() < EXTENSION_INTERVAL {
+            return Ok(());
+        }
+        self.check_leases()?;
+        self.write_all_leases(HOLD_S).await
+    }
+
+    /// Starts the time to live of all leases, as after a change of the leader.
+    pub(super) async fn release_leases(&mut self) -> Result<(), Error> {
+        self.check_leases()?;
+        self.write_all_leases(0).await
+    }
+
+    fn check_leases(&self) -> Result<(), Error> {
+        let is_late = self.extended.elapsed().as_secs() >= HOLD_S.cast_unsigned();
+        if is_late && !self.leases.is_empty() { Err(Error::Stalled) } else { Ok(()) }
+    }
+
+    async fn write_all_leases(&mut self, hold_s: i64) -> Result<(), Error> {
+        self.extended = Instant::now();
+        let leases: Vec<_> = self.leases.iter().map(|(id, ttl)| (*id, *ttl)).collect();
+        self.write_leases(&leases, Some(hold_s)).await
+    }
+
+    /// Without `hold_s`, the leases end at once.
+    async fn write_leases(
+        &mut self,
+        leases: &[(i64, i64)],
+        hold_s: Option<i64>,
+    ) -> Result<(), Error> {
+        for leases in encode_lease_steps(leases, hold_s, self.step_bytes()) {
+            self.write(ImportRequest { leases, ..ImportRequest::default() }).await?;
+        }
+        Ok(())
+    }
+
+    async fn write_changes(
+        &mut self,
+        step: &mut Changes,
+        revision: i64,
+        is_copy: bool,
+    ) -> Result<(), Error> {
+        let changes = std::mem::take(step).encoded.into();
+        self.write(ImportRequest { revision, is_copy, changes, ..ImportRequest::default() }).await
+    }
+
+    async fn write(&mut self, mut request: ImportRequest) -> Result<(), Error> {
+        request.id = Bytes::from(format!("import-{:x}", fastrand::u128(..)));
+        let response = self.link.call(IMPORT, &request).await.map_err(Error::Target)?;
+        self.revision = response.header.unwrap_or_default().revision;
+        Ok(())
+    }
+
+    fn step_bytes(&self) -> usize {
+        STEP_BYTES.min(self.request_bytes_max)
+    }
+}
+
+/// Encodes leases, each with its time to live in seconds, in parts that each fit into one step of `step_bytes`. They end
+/// `hold_s` after that time, or without it at once.
+pub(super) fn encode_lease_steps(
+    leases: &[(i64, i64)],
+    hold_s: Option<i64>,
+    step_bytes: usize,
+) -> impl Iterator<Item = Bytes> {
+    let leases_per_step = (step_bytes / LEASE_BYTES_MAX).clamp(1, Import::ITEMS_MAX);
+    leases.chunks(leases_per_step).map(move |part| encode_leases(part, hold_s))
+}
+
+fn encode_leases(leases: &[(i64, i64)], hold_s: Option<i64>) -> Bytes {
+    let encoded = leases.iter().flat_map(|&(id, ttl)| {
+        let granted_ttl = ttl.max(TTL_MIN_S);
+        let ttl = hold_s.map_or(0, |hold_s| granted_ttl.saturating_add(hold_s));
+        LeaseTimeToLiveResponse { id, ttl, granted_ttl, ..Default::default() }
+            .encode_length_delimited_to_vec()
+    });
+    encoded.collect()
+}
+
+/// The changes of the next step.
+#[derive(Debug, Default)]
+pub(super) struct Changes {
+    pub(super) encoded: Vec<u8>,
+    count: usize,
+}
+
+impl Changes {
+    /// An empty step accepts everything.
+    pub(super) fn has_space(&self, changes: &[KeyValue], bytes_max: usize) -> bool {
+        let bytes: usize = changes.iter().map(|change| change.encoded_len() + 4).sum();
+        self.count == 0
+            || self.count + changes.len() <= Import::ITEMS_MAX
+                && self.encoded.len() + bytes + REQUEST_FIELDS_BYTES <= bytes_max
+    }
+
+    pub(super) fn push(&mut self, change: &KeyValue) {
+        change.encode_length_delimited(&mut self.encoded).expect("a vector has enough space");
+        self.count += 1;
+    }
+}

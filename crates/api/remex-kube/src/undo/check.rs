@@ -34,7 +34,7 @@ impl Plan {
         let Some(first) = self.changes.first() else { return Ok(Vec::new()) };
         let call = call.clone().with_follow_up(true);
         let newest = newest_revision(&call, KeyRange::single(&first.key)).await?;
-        let reader = Reader::new(Source::Store(&call), &self.selection.registry, newest);
+        let reader = Reader::new(Source::Store(&call), &self.selection().registry, newest);
         let mut missing = Vec::new();
         for change in self.changes.iter().filter(|change| !change.is_replaceable).cloned() {
             let stored = reader.read(&change.id, newest).await?;
@@ -102,9 +102,9 @@ pub(super) fn find_lost_field(
     let settings = |version: &Version| {
         let mut json = version.json();
         let Some(metadata) = json.get_mut("metadata") else { return json };
-        // Controllers keep their state in annotations and finalizers, so these count only where the undo changes them.
-        let [annotations, finalizers] =
-            ["annotations", "finalizers"].map(|name| replaced.map(|_| &metadata[name]));
+        // Controllers keep their state in finalizers, so these count only where the undo changes them.
+        let finalizers = replaced.map(|_| &metadata["finalizers"]);
+        let annotations = &metadata["annotations"];
         *metadata = json!({"labels": metadata["labels"], "annotations": annotations, "finalizers": finalizers});
         for path in BOOKKEEPING {
             if let Some(field) = path.iter().try_fold(&mut json, |value, step| value.get_mut(step))

@@ -10,7 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, UNIX_EPOCH};
 
 use remex_model::{
-    Consistency, Error, ErrorCode, HistoryPosition, Moment, PastChange, ReadHistory, Revision,
+    Consistency, Error, ErrorCode, HistoryPosition, KeyRange, Moment, PastChange, ReadHistory,
+    Revision,
 };
 use remex_ops::{Call, compute, history};
 
@@ -180,14 +181,9 @@ async fn add_series(
 ) -> Result<(), Error> {
     let all = reader.selection_of_all(None);
     let range = history_range(&all);
-    let at = |time_ms| Moment::Time(UNIX_EPOCH + Duration::from_millis(time_ms));
     // A time before the history or in the future has no revision, and the search then goes to that end of the history.
-    let first =
-        history::resolve(call, &range, at(time_ms.saturating_sub(SEARCHED_MS)), Consistency::Stale)
-            .await;
-    let last =
-        history::resolve(call, &range, at(time_ms.saturating_add(SEARCHED_MS)), Consistency::Stale)
-            .await;
+    let first = find_revision(call, &range, time_ms.saturating_sub(SEARCHED_MS)).await?;
+    let last = find_revision(call, &range, time_ms.saturating_add(SEARCHED_MS)).await?;
     let earlier = [first.unwrap_or(Revision(1)), revision];
     let later = [revision, last.unwrap_or(reader.at).clamp(revision, reader.at)];
 
@@ -208,6 +204,21 @@ async fn add_series(
         goal.is_series_cut_short |= reached_ms + SAME_COMMAND_MS > SEARCHED_MS;
     }
     Ok(())
+}
+
+/// Returns the revision at a time, or `None` if that is outside of the history.
+async fn find_revision(
+    call: &Call,
+    range: &KeyRange,
+    time_ms: u64,
+) -> Result<Option<Revision>, Error> {
+    let moment = Moment::Time(UNIX_EPOCH + Duration::from_millis(time_ms));
+    match history::resolve(call, range, moment, Consistency::Stale).await {
+        Err(error) if matches!(error.code, ErrorCode::Compacted | ErrorCode::FutureRevision) => {
+            Ok(None)
+        }
+        result => result.map(Some),
+    }
 }
 
 /// Who has changed an object of a release.

@@ -144,8 +144,6 @@ pub struct Plan {
     pub workloads: Vec<ObjectId>,
     /// The Pods that the changes reach only after a restart.
     pub pods_to_restart: Vec<ObjectId>,
-    /// The objects that the request names.
-    pub selection: Selection,
     goal: Goal,
     /// The changes in the order of their writes, with a pause after each group.
     waves: Vec<Vec<Change>>,
@@ -225,7 +223,6 @@ impl Undo {
             warnings,
             workloads: affected.workloads,
             pods_to_restart: affected.pods_to_restart,
-            selection: goal.selection.clone(),
             goal,
             waves,
         })
@@ -274,6 +271,11 @@ impl Undo {
 }
 
 impl Plan {
+    /// Returns the objects that the undo has compared.
+    pub fn selection(&self) -> &Selection {
+        &self.goal.selection
+    }
+
     /// Returns how the first changes alter their objects. Values of Secrets are masked.
     ///
     /// # Errors
@@ -309,7 +311,7 @@ impl Plan {
     /// Fails if the list would do harm at a later revision. A user can confirm or resume it long after it was made.
     async fn recheck(&self, call: &Call, newest: Revision) -> Result<(), Error> {
         let [current, earlier] = [newest, self.revision]
-            .map(|at| Reader::new(Source::Store(call), &self.selection.registry, at));
+            .map(|at| Reader::new(Source::Store(call), &self.selection().registry, at));
         Box::pin(Planner::new(&self.goal, current, earlier).recheck(&self.changes)).await
     }
 
@@ -330,7 +332,7 @@ impl Plan {
     /// Returns the keys that the changes write.
     pub fn keys(&self) -> Vec<Key> {
         let mut keys = Vec::from_iter(self.changes.iter().map(|change| change.key.clone()));
-        keys.extend(addresses::bitmap_keys(&self.selection.registry, &self.changes));
+        keys.extend(addresses::bitmap_keys(&self.selection().registry, &self.changes));
         keys
     }
 }

@@ -145,8 +145,10 @@ impl Planner<'_> {
     /// Marks the rows without which the undo is still complete.
     pub(super) async fn mark_replaceable(&mut self) -> Result<(), Error> {
         for change in Vec::from_iter(self.changes.values().cloned()) {
-            let is_replaceable =
-                !self.is_named(&change.id) && self.is_replaceable(change.version()).await?;
+            if self.is_named(&change.id) {
+                continue;
+            }
+            let is_replaceable = self.is_replaceable(change.version()).await?;
             // Kubernetes itself cleans up finished Jobs and Pods.
             let is_finished = change.version().outcome.is_some();
             self.changes.insert(

@@ -4,13 +4,17 @@ use std::sync::Arc;
 
 use remex_model::Error;
 use remex_ops::compute;
+use serde_json::Value;
 
 use super::{Planner, Sides};
-use crate::undo::facts::{Role, Version};
+use crate::undo::facts::{Role, Version, items};
 use crate::undo::{Action, Change};
 use crate::{ObjectId, Release, Resource};
 
 pub(super) const CLAIM_POLICY: &str = "persistentVolumeClaimRetentionPolicy";
+
+pub(super) const HOLDS_CLAIM: &str =
+    "it could end the last Pod that keeps a terminating claim from being erased";
 
 impl Planner<'_> {
     pub(super) async fn find_danger(
@@ -52,6 +56,17 @@ impl Planner<'_> {
                 "it is encrypted and may name an owner that was replaced since, for which the garbage collector would delete it",
             ));
         }
+        if let Some(current) = change.current.clone()
+            && let Some(wanted) = change.earlier.clone()
+            && !current.is_deleting
+        {
+            let is_requested = self.is_kind_requested(&change.id);
+            if let Some(reason) =
+                compute(move || find_loss(&current, &wanted, is_requested)).await?
+            {
+                return Ok(Some(reason));
+            }
+        }
         if change.role() == Role::Volume && !change.ends_object() {
             return self.find_danger_to_volume(change).await;
         }
@@ -63,36 +78,42 @@ impl Planner<'_> {
         &mut self,
         change: &Change,
     ) -> Result<Option<&'static str>, Error> {
-        let Some(current) = change.current.clone().filter(|it| !it.is_deleting) else {
+        let has_pods = change.role().is_workload() || change.role() == Role::Pod;
+        if has_pods && self.holds_terminating_claim(&change.id).await? {
+            return Ok(Some(HOLDS_CLAIM));
+        }
+        if change.role() != Role::Autoscaler || change.ends_object() {
             return Ok(None);
-        };
-        for id in current.references.iter().map(|it| &it.target) {
-            let is_unlisted_claim =
-                Role::of(&id.resource) == Role::Claim && !self.changes.contains_key(id);
-            let holds_claim = change.role().is_workload() && is_unlisted_claim;
-            if holds_claim && self.current.get(id).await?.is_some_and(|claim| claim.is_deleting) {
-                return Ok(Some("only its Pods keep a terminating claim from being erased"));
+        }
+        for id in change.version().references.iter().map(|it| &it.target) {
+            if self.holds_terminating_claim(id).await? {
+                return Ok(Some(HOLDS_CLAIM));
             }
-            if change.role() == Role::Autoscaler
-                && !change.ends_object()
-                && let Some(target) = self.afterward(id).await?
-                && compute(move || target.json()["spec"][CLAIM_POLICY]["whenScaled"] == "Delete")
-                    .await?
-            {
+            // A StatefulSet that returns with its autoscaler has the size that this one has chosen.
+            let returns_too =
+                change.action() == Action::Restore && self.current.get_alive(id).await?.is_none();
+            let Some(target) = self.afterward(id).await? else { continue };
+            let deletes_claims =
+                move || target.json()["spec"][CLAIM_POLICY]["whenScaled"] == "Delete";
+            if !returns_too && compute(deletes_claims).await? {
                 return Ok(Some("it could scale down a StatefulSet that then deletes claims"));
             }
         }
-        if change.role() != Role::Job {
-            return Ok(None);
+        Ok(None)
+    }
+
+    /// Returns whether an object uses a terminating claim that is not in the list.
+    pub(super) async fn holds_terminating_claim(&mut self, id: &ObjectId) -> Result<bool, Error> {
+        let Some(user) = self.current.get_alive(id).await? else { return Ok(false) };
+        for id in self.current.used_by(&user).await? {
+            if Role::of(&id.resource) != Role::Claim || self.changes.contains_key(&id) {
+                continue;
+            }
+            if self.current.get(&id).await?.is_some_and(|claim| claim.is_deleting) {
+                return Ok(true);
+            }
         }
-        let Some(wanted) = change.earlier.clone() else {
-            return Ok(None);
-        };
-        let lifetime = |job: &Version| {
-            job.json()["spec"]["ttlSecondsAfterFinished"].as_u64().unwrap_or(u64::MAX)
-        };
-        let expires_sooner = compute(move || lifetime(&wanted) < lifetime(&current)).await?;
-        Ok(expires_sooner.then_some("it would expire sooner, with all that it owns"))
+        Ok(false)
     }
 
     /// Returns an object as it will be after the undo.
@@ -154,4 +175,56 @@ impl Planner<'_> {
         }
         Ok(false)
     }
+}
+
+/// Finds what an existing object would lose with other content. `is_requested` says whether the user has written its kind.
+fn find_loss(current: &Version, wanted: &Version, is_requested: bool) -> Option<&'static str> {
+    for owner in &wanted.owners {
+        let is_new = current.owners.iter().all(|it| it.identity != owner.identity);
+        let ends_by_itself = matches!(owner.kind.as_str(), "Job" | "Pod");
+        if is_new && ends_by_itself && current.role() != Role::Pod {
+            return Some("it would belong to a Job or a Pod, and be deleted when that ends");
+        }
+    }
+    let lifetime =
+        |job: &Version| job.json()["spec"]["ttlSecondsAfterFinished"].as_u64().unwrap_or(u64::MAX);
+    match current.role() {
+        Role::Job if lifetime(wanted) < lifetime(current) => {
+            Some("it would expire sooner, with all that it owns")
+        }
+        Role::Definition if !is_requested && narrows_schema(&current.json(), &wanted.json()) => {
+            Some(
+                "its resources would lose fields, and you have not selected it by its kind or name",
+            )
+        }
+        _ => None,
+    }
+}
+
+/// Compares the versions that two definitions have in common.
+fn narrows_schema(current: &Value, wanted: &Value) -> bool {
+    for version in items(&current["spec"]["versions"]) {
+        let same = items(&wanted["spec"]["versions"]).find(|it| it["name"] == version["name"]);
+        let Some(same) = same else { continue };
+        if drops_field(&version["schema"]["openAPIV3Schema"], &same["schema"]["openAPIV3Schema"]) {
+            return true;
+        }
+    }
+    false
+}
+
+/// Returns whether the API server keeps a field under the first schema, and may drop it under the second.
+fn drops_field(current: &Value, wanted: &Value) -> bool {
+    const KEEPS_ALL: &str = "x-kubernetes-preserve-unknown-fields";
+    if current.is_null() {
+        return false;
+    }
+    if wanted.is_null() || (current[KEEPS_ALL] == true && wanted[KEEPS_ALL] != true) {
+        return true;
+    }
+    let mut properties = current["properties"].as_object().into_iter().flatten();
+    properties.any(|(name, schema)| drops_field(schema, &wanted["properties"][name]))
+        || ["items", "additionalProperties"]
+            .iter()
+            .any(|name| drops_field(&current[name], &wanted[name]))
 }

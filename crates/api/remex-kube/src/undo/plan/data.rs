@@ -11,7 +11,7 @@ use remex_model::Error;
 use remex_ops::compute;
 use serde_json::Value;
 
-use super::danger::CLAIM_POLICY;
+use super::danger::{CLAIM_POLICY, HOLDS_CLAIM};
 use super::{Planner, Sides};
 use crate::undo::Change;
 use crate::undo::facts::{Role, sibling};
@@ -110,6 +110,10 @@ impl Planner<'_> {
                     &cause,
                     format!("Kubernetes would then delete the older {}", sketch.id),
                 );
+            } else if Role::of(&sketch.id.resource) == Role::Pod
+                && self.holds_terminating_claim(&sketch.id).await?
+            {
+                self.leave_out_because(&cause, HOLDS_CLAIM);
             } else if !sketch.is_derived {
                 self.add_consequence(&cause, &sketch.id).await?;
             }

@@ -280,3 +280,66 @@ async fn secret_of_a_storage_driver_stays() {
     store.put(WEB, workload("web", "web", pod)).await;
     assert_eq!(store.left_out_of(entry(created)).await, "secret/a");
 }
+
+#[tokio::test]
+async fn no_row_ends_the_last_pod_of_a_terminating_claim() {
+    let store = Store::new().await;
+    store.put(CLAIM, deleting("claim")).await;
+    let set = store.put(DATABASE, database()).await;
+    assert_eq!(store.left_out_of(entry(set)).await, "statefulset/db");
+
+    let widget = store.put(WIDGET, object("a", json!({}))).await;
+    let mut pod = owned("pod", "example.com/v1", "Widget", "a");
+    pod["spec"] = json!({"volumes": [{"persistentVolumeClaim": {"claimName": "data-db-0"}}]});
+    let pod = store.put("pods/shop/a", pod).await;
+    assert_eq!(store.left_out_of(entry_of(kinds("pods"), pod)).await, "pod/a");
+    assert!(entry(widget).plan(&store.call).await.unwrap().changes.is_empty());
+}
+
+#[tokio::test]
+async fn restored_autoscaler_or_job_gets_no_power_over_a_claim() {
+    let store = Store::new().await;
+    let mut set = database();
+    set["spec"]["persistentVolumeClaimRetentionPolicy"] = json!({"whenScaled": "Delete"});
+    store.put(DATABASE, set).await;
+    let scaler = "horizontalpodautoscalers/shop/db";
+    let target = json!({"scaleTargetRef": {"kind": "StatefulSet", "name": "db"}});
+    store.put(scaler, object("scaler", target)).await;
+    store.put("jobs/shop/a", object("a", json!({}))).await;
+    let to = store.put(CLAIM, owned("claim", "batch/v1", "Job", "a")).await;
+    store.put(CLAIM, object("claim", json!({}))).await;
+    store.delete(&[scaler, "jobs/shop/a"]).await;
+    assert_eq!(store.order_of(undo("", to)).await, "restore job/a");
+}
+
+#[tokio::test]
+async fn schema_loses_a_field_only_by_its_kind() {
+    let store = Store::new().await;
+    let path = "apiextensions.k8s.io/customresourcedefinitions/widgets.example.com";
+    let definition = |properties| {
+        let schema = json!({"openAPIV3Schema": {"properties": properties}});
+        object("crd", json!({"versions": [{"name": "v1", "schema": schema}]}))
+    };
+    store.put(path, definition(json!({"a": {}}))).await;
+    let added = store.put(path, definition(json!({"a": {}, "b": {}}))).await;
+    assert_ne!(store.left_out_of(entry(added)).await, "");
+    let row = store.run(entry_of(kinds("crd"), added)).await;
+    assert_eq!(store.left_out_of(entry(row)).await, "");
+}
+
+#[tokio::test]
+async fn final_check_covers_a_restored_annotation_and_a_named_job() {
+    let store = Store::new().await;
+    let secret = |role| with_metadata(object("a", json!({})), "annotations", json!({"role": role}));
+    let mut job = object("job", json!({}));
+    job["status"] = json!({"conditions": [{"type": "Complete", "status": "True"}]});
+    store.put("jobs/shop/a", job).await;
+    let to = store.put(SECRET, secret("reader")).await;
+    store.delete(&[SECRET, "jobs/shop/a"]).await;
+    let plan = undo("secrets,jobs", to).plan(&store.call).await.unwrap();
+    store.apply(&plan).await.unwrap();
+    let restored = store.get(SECRET).await;
+    store.put(SECRET, with_metadata(restored, "annotations", json!({"role": "admin"}))).await;
+    store.delete(&["jobs/shop/a"]).await;
+    assert_eq!(plan.find_missing(&store.call).await.unwrap().len(), 2);
+}

@@ -63,7 +63,7 @@ pub(in crate::undo) async fn can_keep_journal(
 impl<'a> Store<'a> {
     pub(super) async fn open(call: &Call, plan: &'a Plan) -> Result<Self, Error> {
         let call = call.clone().with_follow_up(true);
-        let registry = &plan.selection.registry;
+        let registry = &plan.selection().registry;
         let undo = UndoId { planned: plan.revision.get(), digest: plan.digest() };
         let undo = can_keep_journal(&call, registry).await?.then_some(undo);
         Ok(Self { call, registry, undo, revision: plan.revision, writes: 0 })

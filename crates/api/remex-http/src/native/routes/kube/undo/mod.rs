@@ -119,8 +119,8 @@ async fn make_plan(call: &Call, request: &UndoRequest, verb: Verb) -> Result<Pla
     }
     let is_of_entry = matches!(request.undo.target, Target::Entry { .. });
     // Labels or a release narrow a kind down to what the user has meant.
-    if request.names_namespace && !is_of_entry && !plan.selection.depends_on_content() {
-        plan.selection.parts.iter().try_for_each(refuse_whole_cluster)?;
+    if request.names_namespace && !is_of_entry && !plan.selection().depends_on_content() {
+        plan.selection().parts.iter().try_for_each(refuse_whole_cluster)?;
     }
     Ok(plan)
 }
@@ -148,7 +148,7 @@ fn describe(undo: &Undo, plan: &Plan) -> String {
     let objects = match &undo.target {
         Target::Entry { revision, .. } => format!("the entry {revision}"),
         Target::Since { selector, .. } | Target::Backup { selector, .. } => {
-            let mut text = describe_selection(&plan.selection);
+            let mut text = describe_selection(plan.selection());
             text.extend(
                 selector.labels.as_ref().map(|labels| format!(" with the labels {labels}")),
             );
@@ -160,7 +160,7 @@ fn describe(undo: &Undo, plan: &Plan) -> String {
         let count = plan.changes.iter().filter(|change| change.action() == action).count();
         format!("{} {count}", action.as_str())
     });
-    let prefix = plan.selection.registry.prefix();
+    let prefix = plan.selection().registry.prefix();
     format!("undo {objects} under {prefix} to revision {}{source}: {}", plan.to, counts.join(", "))
 }
 

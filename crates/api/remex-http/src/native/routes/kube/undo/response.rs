@@ -245,14 +245,14 @@ impl<'a> UndoBody<'a> {
 impl ReversalBody {
     /// Returns `None` for an entry with several objects, because no request may be able to select them.
     fn with_selection_of(self, plan: &Plan) -> Option<Self> {
-        if let Some(release) = plan.selection.release.clone() {
+        if let Some(release) = plan.selection().release.clone() {
             return Some(Self {
                 release: Some(release.name),
                 namespace: release.namespace,
                 ..self
             });
         }
-        let ObjectId { resource, namespace, name } = plan.selection.object()?;
+        let ObjectId { resource, namespace, name } = plan.selection().object()?;
         Some(Self { kind: Some(resource.to_string()), name: Some(name), namespace, ..self })
     }
 }

@@ -149,12 +149,7 @@ impl Planner<'_> {
                 continue;
             }
             let is_replaceable = self.is_replaceable(change.version()).await?;
-            // Kubernetes itself cleans up finished Jobs and Pods.
-            let is_finished = change.version().outcome.is_some();
-            self.changes.insert(
-                change.id.clone(),
-                Change { is_replaceable: is_replaceable || is_finished, ..change },
-            );
+            self.changes.insert(change.id.clone(), Change { is_replaceable, ..change });
         }
         Ok(())
     }

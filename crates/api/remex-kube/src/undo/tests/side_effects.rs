@@ -328,7 +328,7 @@ async fn schema_loses_a_field_only_by_its_kind() {
 }
 
 #[tokio::test]
-async fn final_check_covers_a_restored_annotation_and_a_named_job() {
+async fn final_check_covers_a_restored_annotation_and_a_finished_job() {
     let store = Store::new().await;
     let secret = |role| with_metadata(object("a", json!({})), "annotations", json!({"role": role}));
     let mut job = object("job", json!({}));

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use remex_etcd::InProcess;
-use remex_etcd::client::{Client, Receiver, Sender};
+use remex_etcd::client::{Client, Receiver, Sender, Traffic};
 use remex_etcd::proto::method::{AUTHENTICATE, Method};
 use remex_etcd::proto::{AuthenticateRequest, Message};
 use remex_etcd::{Code, Status};
@@ -13,8 +13,16 @@ use remex_tls::{ClientTls, dns};
 use tokio::time::{Instant, sleep, timeout};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(250);
+
+/// A request fails once its connection has been silent for this time.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// A connection that receives less is silent, apart from its pings.
+const PROGRESS_BYTES_MIN: u64 = 4096;
+
+/// The changes that can wait here while the importer is busy. Further ones wait in etcd, where a compaction can end the watch.
+const STREAM_WINDOW_BYTES: u32 = 32 << 20;
 
 /// Time for which [`Link::call`] repeats a request.
 pub(super) const RETRY_TIME: Duration = Duration::from_secs(20);
@@ -45,6 +53,8 @@ pub struct Link {
     credentials: Credentials,
     client: Option<Client>,
     in_process: Option<InProcess>,
+    /// Counts for all connections of the link.
+    pub(super) traffic: Traffic,
 }
 
 impl Link {
@@ -70,13 +80,13 @@ impl Link {
         members: Vec<(String, Option<ClientTls>)>,
         credentials: Credentials,
     ) -> Self {
-        Self { members, credentials, client: None, in_process: None }
+        Self { members, credentials, client: None, in_process: None, traffic: Traffic::default() }
     }
 
     /// Returns the link to a node in this process, as the target of an import.
     pub fn in_process(service: Arc<dyn Service>, admin: Arc<dyn Admin>) -> Self {
         let in_process = Some(InProcess::new(service, admin));
-        Self { members: Vec::new(), credentials: Credentials::None, client: None, in_process }
+        Self { in_process, ..Self::unconnected(Vec::new(), Credentials::None) }
     }
 
     /// Returns `host:port` of each member.
@@ -111,11 +121,11 @@ impl Link {
             return node.call(method, request).await;
         }
         let client = self.client().await?;
-        match in_time(client.call(method, request)).await {
+        match in_time(&self.traffic, client.call(method, request)).await {
             // A new connection would make a mirror compare all keys, whenever its token expires.
             Err(status) if self.needs_new_token(&status) => {
                 let client = self.client.insert(self.authenticate(client).await?);
-                in_time(client.call(method, request)).await
+                in_time(&self.traffic, client.call(method, request)).await
             }
             result => result,
         }
@@ -127,7 +137,8 @@ impl Link {
         method: Method<Q, R>,
         request: &Q,
     ) -> Result<(Sender<Q>, Receiver<R>), Status> {
-        let (mut sender, receiver) = in_time(self.client().await?.open(method)).await?;
+        let client = self.client().await?;
+        let (mut sender, receiver) = in_time(&self.traffic, client.open(method)).await?;
         sender.send(request)?;
         Ok((sender, receiver))
     }
@@ -174,7 +185,9 @@ impl Link {
         // A slow name server must not use up the time for the connection, or delay each member in turn.
         dns::prefetch(&self.addresses());
         dns::resolve(address).await.map_err(|error| unreachable(&error.to_string()))?;
-        let client = match timeout(CONNECT_TIMEOUT, Client::connect(address, tls.as_ref())).await {
+        let connecting =
+            Client::connect_with(address, tls.as_ref(), STREAM_WINDOW_BYTES, self.traffic.clone());
+        let client = match timeout(CONNECT_TIMEOUT, connecting).await {
             Ok(connected) => connected.map_err(|status| unreachable(status.message()))?,
             Err(_) => return Err(unreachable("no response")),
         };
@@ -189,7 +202,8 @@ impl Link {
                 let request =
                     AuthenticateRequest { name: name.clone(), password: password.clone() };
                 // Some releases of etcd refuse a login that has an expired token.
-                match in_time(client.without_metadata("token").call(AUTHENTICATE, &request)).await {
+                let anonymous = client.without_metadata("token");
+                match in_time(&self.traffic, anonymous.call(AUTHENTICATE, &request)).await {
                     Ok(response) => client.with_metadata("token", &response.token),
                     Err(status) if status == Status::AUTH_NOT_ENABLED => Ok(client),
                     Err(status) => Err(status),
@@ -199,10 +213,29 @@ impl Link {
     }
 }
 
-/// Fails if the server does not respond in time.
+/// Fails if the server stops sending before it has responded.
 pub(super) async fn in_time<T>(
+    traffic: &Traffic,
     response: impl Future<Output = Result<T, Status>>,
 ) -> Result<T, Status> {
     let late = Status::fixed(Code::Unavailable, "the server does not respond");
-    timeout(REQUEST_TIMEOUT, response).await.unwrap_or(Err(late))
+    until_silence(traffic, REQUEST_TIMEOUT, response).await.unwrap_or(Err(late))
+}
+
+/// Waits for a future as long as data arrives in each `interval`. On a narrow link, a response can take any time.
+pub(super) async fn until_silence<T>(
+    traffic: &Traffic,
+    interval: Duration,
+    future: impl Future<Output = T>,
+) -> Option<T> {
+    let mut future = Box::pin(future);
+    loop {
+        let before = traffic.received_bytes();
+        if let Ok(output) = timeout(interval, &mut future).await {
+            return Some(output);
+        }
+        if traffic.received_bytes() - before < PROGRESS_BYTES_MIN {
+            return None;
+        }
+    }
 }

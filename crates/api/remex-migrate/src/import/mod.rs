@@ -5,14 +5,14 @@
 //!
 //! - `bolt`, `snapshot`, `accounts`: read a file of etcd. `member` reads a whole data directory, with its log.
 //! - `kept`: which users, roles and permissions Remex can keep.
-//! - `link`: the connections. `target`, `users`: the writes to Remex. `follow`: the changes after the snapshot.
-//! - `source`: the requests to a running etcd. `mirror`: follows it for long, and continues after any failure.
+//! - `link`: the connections. `target`, `users`: the writes to Remex. `source`: the requests to a running etcd.
+//! - `follower`: repeats its changes. `mirror`: a target that stores its position, and so continues after any failure.
 //!
 //! Missing: the history before the snapshot.
 
 pub(crate) mod accounts;
 pub(crate) mod bolt;
-mod follow;
+mod follower;
 mod kept;
 mod link;
 mod member;
@@ -29,7 +29,7 @@ use remex_etcd::proto::Empty;
 use remex_etcd::proto::method::{AUTH_ENABLE, SNAPSHOT};
 
 use self::accounts::Accounts;
-use self::follow::Follower;
+use self::follower::Follower;
 pub use self::kept::KeptAccounts;
 use self::link::in_time;
 pub use self::link::{Credentials, Link};
@@ -57,6 +57,9 @@ pub enum Error {
     /// The snapshot is invalid, or its file does not work.
     #[error("cannot use the snapshot of etcd: {0}")]
     File(io::Error),
+    /// A copy cannot use its temporary file.
+    #[error("cannot keep the changed keys in {dir} (TMPDIR): {0}", dir = std::env::temp_dir().display())]
+    TemporaryFile(io::Error),
     /// Remex reserves negative ids for client sessions.
     #[error("the lease {0} has a negative id, which Remex does not support")]
     NegativeLease(i64),
@@ -103,8 +106,6 @@ pub enum Progress {
     Copying { keys: u64, total: u64 },
     /// It has repeated etcd's changes up to a revision, which is some revisions behind etcd.
     Following { revision: i64, behind: i64 },
-    /// It has lost the connection to etcd for this reason.
-    Reconnecting(String),
     /// It copies all keys again, because etcd has compacted the next changes.
     Compacted,
     /// It has read some keys of etcd, to copy them or to compare them with those of Remex.
@@ -176,25 +177,22 @@ impl Importer {
     /// # Errors
     /// A lost connection to etcd is no error: see [`Summary::unconfirmed`].
     pub async fn follow(
-        &mut self,
+        self,
         source: Link,
         should_stop: &dyn Fn() -> bool,
         progress: &dyn Fn(Progress),
-    ) -> Result<(), Error> {
-        let (target, position) = (&mut self.target, self.summary.etcd_revision);
-        let mut follower = Follower {
-            source,
-            target,
-            accounts: &mut self.accounts,
-            position,
-            should_stop,
-            progress,
-            cluster_id: 0,
-            lost: None,
+    ) -> Result<Self, Error> {
+        let Self { target, mut summary, accounts, replace } = self;
+        let mut follower = Follower::new(source, target, progress);
+        follower.accounts = Some(accounts);
+        summary.unconfirmed = match Box::pin(follower.run(should_stop)).await {
+            // The remedies for a mirror do not apply, because this target has no position.
+            Err(Error::Diverged(_)) => return Err(Error::OtherCluster),
+            result => result?,
         };
-        self.summary.unconfirmed = Box::pin(follower.run()).await?;
-        self.summary.etcd_revision = follower.position;
-        Ok(())
+        let target = follower.destination;
+        summary.etcd_revision = target.position;
+        Ok(Self { target, summary, accounts: follower.accounts.unwrap_or_default(), replace })
     }
 
     /// Makes the revisions continue above those of etcd, copies the users and roles, lets the leases expire again, and
@@ -249,7 +247,7 @@ pub async fn download(
     // Newer releases of etcd respond only after the end of the requests. If the stream has ended, `parts` has the reason.
     sender.send_bytes(bytes::Bytes::new(), true).ok();
     let mut bytes = 0;
-    while let Some(part) = in_time(parts.next()).await.map_err(Error::Source)? {
+    while let Some(part) = in_time(&source.traffic, parts.next()).await.map_err(Error::Source)? {
         file.write_all(&part.blob).map_err(unwritable)?;
         bytes += part.blob.len() as u64;
         progress(Progress::Downloading {

@@ -1,6 +1,8 @@
 //! [`Target`]: writes to Remex in steps, and keeps the imported leases alive.
+//!
+//! It stores no position in the cluster, so it also serves one that cannot be a [`Mirror`](super::Mirror).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -8,14 +10,16 @@ use prost::Message;
 use remex_etcd::Status;
 use remex_etcd::proto::method::{COMPACT, IMPORT, LEASE_LEASES, PREPARE_IMPORT};
 use remex_etcd::proto::{
-    CompactionRequest, Empty, ImportRequest, KeyValue, LeaseTimeToLiveResponse,
+    CompactionRequest, Empty, ImportRequest, KeyValue, LeaseTimeToLiveResponse, MirrorReport,
     PrepareImportRequest,
 };
 use remex_model::Import;
 use tokio::time::Instant;
 
+use super::follower::{Destination, Follower};
 use super::link::Link;
 use super::snapshot::{EtcdSnapshot, TTL_MIN_S};
+use super::source::ChangeStream;
 use super::{Error, Progress};
 
 /// During the import, a lease lives this much longer than its time to live. Only etcd decides when it ends, unless the
@@ -45,6 +49,8 @@ pub(super) struct Target {
     pub(super) keys: u64,
     /// The revision of the last copied snapshot.
     pub(super) snapshot_revision: i64,
+    /// Remex has all changes of etcd up to this revision.
+    pub(super) position: i64,
     request_bytes_max: usize,
     extended: Instant,
 }
@@ -58,6 +64,7 @@ impl Target {
             revision: 0,
             keys: 0,
             snapshot_revision: 0,
+            position: 0,
             request_bytes_max: 0,
             extended,
         }
@@ -80,6 +87,7 @@ impl Target {
         let is_new = prepared.revision == 1;
         let revision = snapshot.revision.max(prepared.revision + i64::from(!is_new));
         (self.keys, self.snapshot_revision) = (snapshot.keys(), snapshot.revision);
+        self.position = snapshot.revision;
         self.leases.clone_from(&snapshot.leases);
         self.end_other_leases().await?;
         self.write_all_leases(HOLD_S).await?;
@@ -163,50 +171,12 @@ impl Target {
         self.write_changes(&mut step, revision, true).await
     }
 
-    /// Repeats the changes of complete revisions. A revision is split only if it does not fit into one request.
-    pub(super) async fn repeat(&mut self, changes: &[KeyValue]) -> Result<(), Error> {
-        let (mut step, mut last) = (Changes::default(), 0);
-        for revision in changes.chunk_by(|a, b| a.mod_revision == b.mod_revision) {
-            if !step.has_space(revision, self.step_bytes()) {
-                self.write_changes(&mut step, last, false).await?;
-            }
-            for change in revision {
-                if !step.has_space(std::slice::from_ref(change), self.request_bytes_max) {
-                    self.write_changes(&mut step, last, false).await?;
-                }
-                step.push(change);
-                last = change.mod_revision;
-                // A new key has the version 1, and a delete the version 0.
-                self.keys += u64::from(change.version == 1);
-                self.keys = self.keys.saturating_sub(u64::from(change.version == 0));
-            }
-        }
-        if step.count > 0 { self.write_changes(&mut step, last, false).await } else { Ok(()) }
-    }
-
     /// Raises the revision of Remex to at least `revision`. Keeps the history only if Remex is not ahead of `etcd_revision`.
     /// Otherwise, earlier watches may have received only the first step of the copy, and their clients must list again.
     pub(super) async fn skip_to(&mut self, revision: i64, etcd_revision: i64) -> Result<(), Error> {
         let is_copy = self.revision > etcd_revision;
         let revision = revision.max(self.revision + 1);
         self.write(ImportRequest { revision, is_copy, ..ImportRequest::default() }).await
-    }
-
-    /// Updates [`Target::revision`], which the writes of other clients raise too.
-    pub(super) async fn read_revision(&mut self) -> Result<(), Error> {
-        self.write(ImportRequest::default()).await
-    }
-
-    /// Adds leases, each with its time to live in seconds.
-    pub(super) async fn add_leases(&mut self, leases: &[(i64, i64)]) -> Result<(), Error> {
-        self.leases.extend(leases.iter().copied());
-        self.write_leases(leases, Some(HOLD_S)).await
-    }
-
-    /// Ends the imported leases except these.
-    pub(super) async fn retain_leases(&mut self, live: &BTreeSet<i64>) -> Result<(), Error> {
-        let ended: Vec<_> = self.leases.extract_if(.., |id, _| !live.contains(id)).collect();
-        self.write_leases(&ended, None).await
     }
 
     /// Ends the leases that remain from replaced keys, or from an earlier copy.
@@ -274,6 +244,87 @@ impl Target {
 
     fn step_bytes(&self) -> usize {
         STEP_BYTES.min(self.request_bytes_max)
+    }
+}
+
+impl Destination for Target {
+    fn position(&self) -> i64 {
+        self.position
+    }
+
+    /// A failure in the middle of a copy ends the import.
+    fn is_complete(&self) -> bool {
+        true
+    }
+
+    fn has_history(&self) -> bool {
+        self.revision == self.position
+    }
+
+    async fn resume(follower: &mut Follower<'_, Self>) -> Result<ChangeStream, Error> {
+        follower.leases.known = follower.destination.leases.keys().copied().collect();
+        follower.read_revision().await?;
+        follower.reports.clear_problem(&mut follower.destination).await?;
+        follower.open_changes(Some(follower.destination.position)).await
+    }
+
+    async fn copy_again(
+        follower: &mut Follower<'_, Self>,
+        _oldest: i64,
+    ) -> Result<ChangeStream, Error> {
+        follower.show(Progress::Compacted);
+        // The watch comes first, because etcd may compact again during the copy.
+        let mut changes = follower.open_changes(None).await?;
+        let snapshot = follower.download().await?;
+        follower.destination.copy(&snapshot, true, follower.reports.progress).await?;
+        follower.leases.known = snapshot.leases.keys().copied().collect();
+        follower.accounts = Some(snapshot.accounts);
+        changes.position = snapshot.revision;
+        Ok(changes)
+    }
+
+    /// The link has repeated each write already, and without a stored position, its effect is unknown.
+    async fn recover(&mut self, _error: &Error) -> Result<bool, Error> {
+        Ok(false)
+    }
+
+    /// A revision is split only if it does not fit into one request.
+    async fn repeat(&mut self, changes: &[KeyValue]) -> Result<(), Error> {
+        let (mut step, mut last) = (Changes::default(), 0);
+        for revision in changes.chunk_by(|a, b| a.mod_revision == b.mod_revision) {
+            if !step.has_space(revision, self.step_bytes()) {
+                self.write_changes(&mut step, last, false).await?;
+            }
+            for change in revision {
+                if !step.has_space(std::slice::from_ref(change), self.request_bytes_max) {
+                    self.write_changes(&mut step, last, false).await?;
+                }
+                step.push(change);
+                last = change.mod_revision;
+                // A new key has the version 1, and a delete the version 0.
+                self.keys += u64::from(change.version == 1);
+                self.keys = self.keys.saturating_sub(u64::from(change.version == 0));
+            }
+        }
+        self.write_changes(&mut step, last, false).await?;
+        self.position = last;
+        Ok(())
+    }
+
+    async fn add_leases(&mut self, leases: &[(i64, i64)]) -> Result<(), Error> {
+        self.leases.extend(leases.iter().copied());
+        self.write_leases(leases, Some(HOLD_S)).await
+    }
+
+    async fn end_leases(&mut self, ids: &[i64]) -> Result<(), Error> {
+        let ended = Vec::from_iter(ids.iter().filter_map(|id| self.leases.remove_entry(id)));
+        self.write_leases(&ended, None).await
+    }
+
+    async fn report(&mut self, _report: MirrorReport) -> Result<(), Error> {
+        self.extend_leases().await?;
+        // This updates the revision, which the writes of other clients raise too.
+        self.write(ImportRequest::default()).await
     }
 }
 

@@ -1,6 +1,8 @@
 //! `remex import --mirror`, `--follow` after a restart, and `remex serve --mirror`.
 
-use std::net::SocketAddr;
+use std::io::{self, Read};
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::thread;
 
 use remex_testkit::cluster::{Logs, Node, Process, TEST_TIMEOUT, new_command};
 use remex_testkit::wait;
@@ -176,4 +178,110 @@ fn follow_continues_after_a_kill_and_stops_after_a_local_write() {
     (2..=5).for_each(|at| assert_eq!(keys_at(remex, at), keys_at(source, at)));
     etcdctl(remex, "put /local 1");
     assert_eq!(exit_code(importer), Some(8));
+}
+
+/// Returns an address that leads to etcd. After each `bytes` of responses, `pause` runs, and says whether the connection lasts.
+fn relay(
+    etcd: SocketAddr,
+    bytes: u64,
+    mut pause: impl FnMut() -> bool + Send + 'static,
+) -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    thread::spawn(move || {
+        for client in listener.incoming().flatten() {
+            let Ok(server) = TcpStream::connect(etcd) else { return };
+            thread::scope(|scope| {
+                scope.spawn(|| {
+                    io::copy(&mut &client, &mut &server).ok();
+                    server.shutdown(Shutdown::Both).ok();
+                });
+                while io::copy(&mut (&server).take(bytes), &mut &client).ok() == Some(bytes)
+                    && pause()
+                {}
+                client.shutdown(Shutdown::Write).ok();
+            });
+        }
+    });
+    address
+}
+
+/// Writes 40 keys of 20 kB, each in a revision of its own.
+fn put_many(etcd: SocketAddr, letter: &str) {
+    for number in 0..40 {
+        etcdctl(etcd, &format!("put /{number} {}", letter.repeat(20_000)));
+    }
+}
+
+#[test]
+#[ignore = "needs etcd and etcdctl"]
+fn mirror_keeps_its_work_when_each_connection_breaks() {
+    let cluster = start(1);
+    let (node, etcd) = (&cluster.nodes()[0], Etcd::start(cluster.directory(), "etcd"));
+    let link = relay(etcd.address, 500_000, || false);
+    // First a copy, and then a backlog, which etcd sends as one response.
+    for (letter, revision) in [("a", 41), ("b", 81)] {
+        put_many(etcd.address, letter);
+        let mut importer = import(link, node, "--mirror");
+        wait_for_revision(node, revision);
+        importer.kill().unwrap();
+    }
+    for revision in [41, 60, 81] {
+        assert!(keys_at(node.address(), revision) == keys_at(etcd.address, revision));
+    }
+}
+
+#[test]
+#[ignore = "needs etcd and etcdctl"]
+fn copy_ends_although_etcd_changes_and_compacts_between_its_pages() {
+    let cluster = start(1);
+    let (node, etcd) = (&cluster.nodes()[0], Etcd::start(cluster.directory(), "etcd"));
+    let source = etcd.address;
+    let compact =
+        move || etcdctl(source, &format!("compact {}", contents(source, " --keys-only").0));
+    let mut random = fastrand::Rng::with_seed(1);
+    let link = relay(source, 100_000, move || {
+        etcdctl(source, &format!("del /{}", random.u8(..50)));
+        etcdctl(source, &format!("put /{} changed", random.u8(..50)));
+        compact();
+        true
+    });
+    // First a copy, and then a gap.
+    for letter in ["a", "b"] {
+        put_many(source, letter);
+        compact();
+        let mut importer = import(link, node, "--mirror");
+        wait::until("the copy", || {
+            mirror_of(node)["state"] == "in_sync"
+                && contents(node.address(), "") == contents(source, "")
+        });
+        importer.kill().unwrap();
+    }
+}
+
+#[test]
+#[ignore = "needs etcd and etcdctl"]
+fn remedies_for_another_etcd_work_after_a_compaction() {
+    let cluster = start(1);
+    let (folder, node) = (cluster.directory(), &cluster.nodes()[0]);
+    let mut etcd = Etcd::start(folder, "etcd");
+    let source = etcd.address;
+    let follow = |value: &str, revisions: std::ops::RangeInclusive<u64>, options| {
+        for revision in revisions.clone() {
+            etcdctl(source, &format!("put /{revision} {value}"));
+        }
+        etcdctl(source, &format!("compact {}", revisions.end()));
+        let mut importer = import(source, node, options);
+        wait_for_revision(node, *revisions.end());
+        importer.kill().unwrap();
+        assert_eq!(contents(node.address(), ""), contents(source, ""));
+    };
+    follow("first", 2..=3, "--mirror");
+    let other = Etcd::start(folder, "other");
+    assert_eq!(exit_code(import(other.address, node, "--mirror")), Some(8));
+    follow("first", 4..=6, "--mirror");
+
+    etcd.process.kill().unwrap();
+    let _replaced = Etcd::start_at(folder, "replaced", (source, etcd.peer_address));
+    follow("second", 2..=9, "--mirror --replace");
 }

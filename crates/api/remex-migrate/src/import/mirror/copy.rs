@@ -1,245 +1,305 @@
-//! Compares all keys of the store with those of etcd at one revision: to check them, for the first copy, or to fill a gap.
+//! [`KeyCopy`]: gives the store all keys of etcd, as its first copy or to fill a gap.
+//!
+//! A copy can take longer than etcd keeps a revision. So it starts a watch first, and then reads each page at the newest
+//! revision. A key that changes meanwhile also arrives through the watch. Once the watch has passed the revision of the last page,
+//! the copy has exactly the keys of the watch's position.
+//!
+//! Invariant: no change of the watch is taken between the request for a page and its comparison. A page is then never older than a
+//! change that it replaces.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
-use remex_etcd::proto::KeyValue;
+use futures_util::FutureExt;
+use remex_etcd::Status;
+use remex_etcd::proto::method::RANGE;
+use remex_etcd::proto::{KeyValue, MirrorResponse, RangeRequest};
 use remex_model::mirror::StepKind;
 
-use super::Mirror;
-use crate::import::source::{self, ALL_KEYS};
-use crate::import::target::STEP_BYTES;
+use super::MirrorFollower;
+use super::check::diverged;
+use super::differences::Differences;
+use super::store::Store;
+use crate::import::link::in_time;
+use crate::import::source::{self, ChangeStream, Scan};
 use crate::import::{Error, Progress};
 
-/// etcd limits a page only by its number of keys, so that number follows the size of the previous values.
-const PAGE_BYTES: usize = 4 << 20;
-const FIRST_PAGE_KEYS: usize = 16;
-const PAGE_KEYS_MAX: usize = 500;
+/// Size of the keys that are written together.
+const BATCH_BYTES: usize = 1 << 20;
 
-/// A key that differs, as etcd and the store have it.
-enum Difference {
-    OnlyInEtcd(KeyValue),
-    OnlyInStore(KeyValue),
-    Changed { etcd: KeyValue, store: KeyValue },
+pub(super) struct KeyCopy {
+    /// The position of the store before the copy. It is 0 for the first copy.
+    base: i64,
+    scan: Scan,
+    /// The last key of the store in a compared page.
+    last_stored: Bytes,
+    differences: Differences,
+    /// The compared keys have all changes up to this revision.
+    position: Option<i64>,
+    /// The revision of the newest page or change.
+    newest: i64,
 }
 
-/// The unread keys of one side, in order.
-#[derive(Default)]
-struct Pages {
-    keys: VecDeque<KeyValue>,
-    /// The last key of the last page.
-    last: Bytes,
-    has_ended: bool,
-}
-
-impl Pages {
-    fn needs_page(&self) -> bool {
-        self.keys.is_empty() && !self.has_ended
+impl KeyCopy {
+    pub(super) async fn new(follower: &mut MirrorFollower<'_>) -> Result<Self, Error> {
+        let database_bytes = follower.request(source::read_database_bytes).await?;
+        Ok(Self {
+            base: follower.destination.state.position,
+            scan: Scan::new(database_bytes),
+            last_stored: Bytes::new(),
+            differences: Differences::new(),
+            position: None,
+            newest: 0,
+        })
     }
 
-    fn add(&mut self, keys: Vec<KeyValue>, more: bool) {
-        self.last = keys.last().map(|kv| kv.key.clone()).unwrap_or_default();
-        self.has_ended = !more || keys.is_empty();
-        self.keys = keys.into();
-    }
-}
-
-/// Reads both sides page by page.
-struct Comparison {
-    revision: i64,
-    etcd: Pages,
-    store: Pages,
-    page_keys: usize,
-    read_keys: u64,
-}
-
-impl Comparison {
-    fn new(revision: i64) -> Self {
-        let (etcd, store) = Default::default();
-        Self { revision, etcd, store, page_keys: FIRST_PAGE_KEYS, read_keys: 0 }
+    /// Returns `false` if the last write has succeeded despite its error, or if etcd has lost revisions.
+    pub(super) fn can_continue(&self, follower: &MirrorFollower<'_>) -> bool {
+        self.base == follower.destination.state.position
+            && self.newest <= follower.reports.next.source_revision
     }
 
-    /// Returns the next difference. The caller may write the keys that were returned before.
-    async fn next(&mut self, mirror: &mut Mirror<'_>) -> Result<Option<Difference>, Error> {
-        loop {
-            if self.etcd.needs_page() {
-                self.read_etcd(mirror).await?;
-            }
-            if self.store.needs_page() {
-                let page = mirror.store.read_page(self.store.last.clone()).await?;
-                self.store.add(page.kvs, page.more);
-            }
-            let next_key = self.etcd.keys.front().into_iter().chain(self.store.keys.front());
-            let next_key = next_key.map(|kv| &kv.key).min().cloned();
-            let is_next = |kv: &mut KeyValue| Some(&kv.key) == next_key.as_ref();
-            let etcd = self.etcd.keys.pop_front_if(is_next);
-            let store = self.store.keys.pop_front_if(is_next);
-            return Ok(match (etcd, store) {
-                (Some(etcd), Some(store)) if etcd == store => continue,
-                (Some(etcd), Some(store)) => Some(Difference::Changed { etcd, store }),
-                (Some(etcd), None) => Some(Difference::OnlyInEtcd(etcd)),
-                (None, Some(store)) => Some(Difference::OnlyInStore(store)),
-                (None, None) => None,
-            });
+    /// Copies the newest keys, and returns the changes after them.
+    pub(super) async fn run_with_watch(
+        mut self,
+        follower: &mut MirrorFollower<'_>,
+    ) -> Result<ChangeStream, Error> {
+        let result = Box::pin(self.copy_newest(follower)).await;
+        self.keep_if_interrupted(&mut follower.destination, result)
+    }
+
+    /// Copies the keys of an earlier revision. Fails if etcd compacts it meanwhile.
+    pub(super) async fn run_at(
+        mut self,
+        follower: &mut MirrorFollower<'_>,
+        revision: i64,
+    ) -> Result<(), Error> {
+        let result = Box::pin(self.copy_at(follower, revision)).await;
+        self.keep_if_interrupted(&mut follower.destination, result)
+    }
+
+    fn keep_if_interrupted<T>(
+        self,
+        store: &mut Store,
+        result: Result<T, Error>,
+    ) -> Result<T, Error> {
+        match &result {
+            // The changes of the compared keys are lost.
+            Err(Error::Source(status)) if *status == Status::COMPACTED => {}
+            Err(_) => store.interrupted = Some(self),
+            Ok(_) => {}
         }
+        result
     }
 
-    async fn read_etcd(&mut self, mirror: &mut Mirror<'_>) -> Result<(), Error> {
-        let start = [&self.etcd.last[..], &ALL_KEYS].concat().into();
-        let limit = i64::try_from(self.page_keys).expect("a page has few keys");
-        let request = source::read_page(&mut mirror.source, start, limit, self.revision);
-        let page = mirror.store.wait(request).await?;
-        let total = self.read_keys.saturating_add(page.count.max(0).cast_unsigned());
-        self.read_keys += page.kvs.len() as u64;
-        (mirror.store.progress)(Progress::Reading { keys: self.read_keys, total });
-        let largest = page.kvs.iter().map(size_of_change).max().unwrap_or(1);
-        self.page_keys = (PAGE_BYTES / largest).clamp(1, PAGE_KEYS_MAX.min(2 * self.page_keys));
-        self.etcd.add(page.kvs, page.more);
-        Ok(())
-    }
-}
-
-/// The last change of a key in a gap. It has no value, because the changes must be sorted before they are written.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct MissedChange {
-    revision: i64,
-    key: Bytes,
-    is_delete: bool,
-    bytes: usize,
-}
-
-impl MissedChange {
-    fn new(change: &KeyValue) -> Self {
-        Self {
-            revision: change.mod_revision,
-            // The key would keep its whole page in memory.
-            key: Bytes::copy_from_slice(&change.key),
-            is_delete: change.version == 0,
-            bytes: size_of_change(change),
-        }
-    }
-}
-
-impl Mirror<'_> {
-    /// Fails unless etcd had exactly the keys of the store at its revision. A restored etcd keeps its cluster id, and soon
-    /// has the same revisions again, so only the keys show it.
-    pub(super) async fn check_keys(&mut self) -> Result<(), Error> {
-        let revision = self.store.state.position;
-        match Comparison::new(revision).next(self).await? {
-            None => Ok(()),
-            Some(_) => Err(diverged(revision)),
-        }
-    }
-
-    /// Gives the store the keys of a revision, without a history. An interrupted copy has left some of them.
-    pub(super) async fn copy(&mut self, revision: i64) -> Result<(), Error> {
-        // Watchers must see the new revision before its first keys, or they would take these for all of its changes.
-        self.store.write_copy(&[], revision, StepKind::Copy).await?;
-        let mut comparison = Comparison::new(revision);
-        let (mut batch, mut bytes) = (Vec::new(), 0);
-        while let Some(difference) = comparison.next(self).await? {
-            let change = difference.into_change(revision);
-            bytes += size_of_change(&change);
-            batch.push(change);
-            if bytes >= STEP_BYTES {
-                self.add_leases_of(&batch).await?;
-                self.store.write_copy(&batch, revision, StepKind::Copy).await?;
-                (batch, bytes) = (Vec::new(), 0);
-            }
-        }
-        self.add_leases_of(&batch).await?;
-        self.store.write_copy(&batch, revision, StepKind::LastCopy).await?;
-        self.copied_revision = revision;
-        Ok(())
-    }
-
-    /// Gives the store the keys of the revision `end`, and keeps its history.
-    pub(super) async fn fill_gap(&mut self, end: i64) -> Result<(), Error> {
-        let last = self.store.state.position;
-        let written = self.store.state.revision;
-        (self.store.progress)(Progress::Compacted);
-        let (mut comparison, mut missed) = (Comparison::new(end), Vec::new());
-        while let Some(difference) = comparison.next(self).await? {
-            if !difference.is_later_change(last, written) {
-                return Err(diverged(last));
-            }
-            missed.push(MissedChange::new(&difference.into_change(end)));
-        }
-        missed.sort_unstable();
-        // If only one revision is missing, the differences are exactly its changes.
-        let has_gap = end > last + 1 || missed.is_empty();
-        let (mut batch, mut bytes) = (0..0, 0);
-        for revision in missed.chunk_by(|a, b| a.revision == b.revision) {
-            if bytes >= PAGE_BYTES {
-                self.write_missed(&missed[batch.clone()], end, StepKind::Gap).await?;
-                (batch.start, bytes) = (batch.end, 0);
-            }
-            batch.end += revision.len();
-            bytes += revision.iter().map(|change| change.bytes).sum::<usize>();
-        }
-        let kind = if has_gap { StepKind::LastGap } else { StepKind::Revisions };
-        self.write_missed(&missed[batch], end, kind).await?;
-        if has_gap {
-            (self.store.progress)(Progress::Gap { last, next: end });
-        }
-        self.copied_revision = end;
-        Ok(())
-    }
-
-    async fn write_missed(
+    async fn copy_at(
         &mut self,
-        missed: &[MissedChange],
-        end: i64,
+        follower: &mut MirrorFollower<'_>,
+        revision: i64,
+    ) -> Result<(), Error> {
+        self.position = Some(revision);
+        self.newest = revision;
+        let mut stored = StoredKeys::after(Bytes::new());
+        while let Some(request) = self.scan.request() {
+            self.compare_page(follower, RangeRequest { revision, ..request }, &mut stored).await?;
+        }
+        self.finish(follower).await
+    }
+
+    async fn copy_newest(
+        &mut self,
+        follower: &mut MirrorFollower<'_>,
+    ) -> Result<ChangeStream, Error> {
+        let mut changes = follower.open_changes(self.position).await?;
+        self.position = Some(changes.position);
+        // A key that has interrupted the copy, such as one above a limit, may have been deleted since.
+        self.newest = changes.position.max(follower.reports.next.source_revision);
+        self.catch_up(follower, &mut changes).await?;
+        let mut stored = StoredKeys::after(self.last_stored.clone());
+        while let Some(request) = self.scan.request() {
+            // The first copy has no history, so the order of its keys does not matter.
+            if self.base == 0 && self.differences.bytes >= BATCH_BYTES {
+                self.write(follower, StepKind::Copy).await?;
+            }
+            self.compare_page(follower, request, &mut stored).await?;
+            while let Some(arrived) = changes.next().now_or_never() {
+                self.add_changes(&arrived.map_err(Error::Source)?)?;
+            }
+        }
+        self.catch_up(follower, &mut changes).await?;
+        self.finish(follower).await?;
+        Ok(changes)
+    }
+
+    /// Waits until the watch has reached the newest page.
+    async fn catch_up(
+        &mut self,
+        follower: &mut MirrorFollower<'_>,
+        changes: &mut ChangeStream,
+    ) -> Result<(), Error> {
+        while changes.position < self.newest {
+            let arrived =
+                follower.request(async |source| in_time(&source.traffic, changes.next()).await);
+            self.add_changes(&arrived.await?)?;
+        }
+        Ok(())
+    }
+
+    fn add_changes(&mut self, changes: &[KeyValue]) -> Result<(), Error> {
+        let Some(last) = changes.last() else { return Ok(()) };
+        self.newest = self.newest.max(last.mod_revision);
+        for change in changes {
+            self.differences.add(change)?;
+            self.scan.page_size.add_change(change);
+        }
+        self.position = Some(last.mod_revision);
+        Ok(())
+    }
+
+    /// Reads a page of etcd, and collects its differences from the store. After a failure, the same page is next.
+    async fn compare_page(
+        &mut self,
+        follower: &mut MirrorFollower<'_>,
+        request: RangeRequest,
+        stored: &mut StoredKeys,
+    ) -> Result<(), Error> {
+        let page = follower.request(async |source| source.call_once(RANGE, &request).await).await?;
+        if request.revision == 0
+            && let Some(header) = &page.header
+        {
+            self.newest = self.newest.max(header.revision);
+        }
+        let store = &mut follower.destination;
+        let end = self.scan.end_of(&page);
+        let mut unmatched = BTreeMap::from_iter(page.kvs.iter().map(|kv| (&kv.key, kv)));
+        let mut last_stored = self.last_stored.clone();
+        while let Some(old) = stored.next_before(store, end.as_ref()).await? {
+            last_stored = old.key.clone();
+            match unmatched.remove(&old.key) {
+                Some(new) if *new == old => {}
+                Some(new) => self.add_key(new, Some(&old), &store.state)?,
+                // This copy has written the key itself.
+                None if old.key < request.key => {}
+                None => self.differences.add(&KeyValue { key: old.key, ..KeyValue::default() })?,
+            }
+        }
+        for new in unmatched.into_values() {
+            self.add_key(new, None, &store.state)?;
+        }
+        self.last_stored = last_stored;
+        self.scan.advance(&page);
+        follower.show(Progress::Reading { keys: self.scan.read_keys, total: self.scan.total_keys });
+        Ok(())
+    }
+
+    /// Adds a key that the store lacks, or has as `old`. In a gap, fails unless later writes to etcd explain the difference.
+    fn add_key(
+        &mut self,
+        new: &KeyValue,
+        old: Option<&KeyValue>,
+        state: &MirrorResponse,
+    ) -> Result<(), Error> {
+        let is_overwritten = old.is_some_and(|old| {
+            old.create_revision == new.create_revision && old.version < new.version
+        });
+        let is_created = new.create_revision > self.base;
+        // An interrupted copy may have written the changes up to the revision of the store.
+        let is_later = new.mod_revision > state.revision;
+        if self.base > 0 && !(is_later && (is_overwritten || is_created)) {
+            return Err(diverged(self.base));
+        }
+        self.differences.add(new)
+    }
+
+    async fn finish(&mut self, follower: &mut MirrorFollower<'_>) -> Result<(), Error> {
+        if self.base == 0 {
+            self.write(follower, StepKind::LastCopy).await?;
+        } else if self.newest == self.base + 1 && self.differences.bytes > 0 {
+            // If only one revision is missing, the differences are exactly its changes.
+            self.write(follower, StepKind::Revisions).await?;
+        } else {
+            self.write(follower, StepKind::LastGap).await?;
+            follower.show(Progress::Gap { last: self.base, next: self.newest });
+        }
+        follower.destination.copied_revision = self.newest;
+        follower.destination.is_checked = true;
+        Ok(())
+    }
+
+    /// Writes the differences. Only the last step has the kind `last_kind`.
+    async fn write(
+        &mut self,
+        follower: &mut MirrorFollower<'_>,
+        last_kind: StepKind,
+    ) -> Result<(), Error> {
+        let written = follower.destination.state.revision;
+        let mut places = self.differences.sorted(self.newest);
+        let kind = if last_kind.is_copy() { StepKind::Copy } else { StepKind::Gap };
+        if kind == StepKind::Gap {
+            // The earlier ones were written before an interruption.
+            places.retain(|place| place.revision > written);
+        } else if written < self.newest {
+            // Watchers must see the new revision before its first keys, or they would take these for all of its changes.
+            self.write_batch(follower, &[], kind).await?;
+        }
+        let mut batch = Vec::new();
+        let mut bytes = 0;
+        for revision in places.chunk_by(|a, b| a.revision == b.revision) {
+            if bytes >= BATCH_BYTES {
+                self.write_batch(follower, &batch, kind).await?;
+                batch.clear();
+                bytes = 0;
+            }
+            for place in revision {
+                batch.push(self.differences.read(*place).map_err(Error::TemporaryFile)?);
+                bytes += place.bytes;
+            }
+        }
+        self.write_batch(follower, &batch, last_kind).await?;
+        self.differences = Differences::new();
+        Ok(())
+    }
+
+    async fn write_batch(
+        &self,
+        follower: &mut MirrorFollower<'_>,
+        changes: &[KeyValue],
         kind: StepKind,
     ) -> Result<(), Error> {
-        let (deleted, written): (Vec<_>, Vec<_>) = missed.iter().partition(|it| it.is_delete);
-        let mut changes = Vec::new();
-        for keys in written.chunks(PAGE_KEYS_MAX) {
-            let keys = keys.iter().map(|change| change.key.clone()).collect();
-            changes.extend(self.store.wait(source::read_keys(&mut self.source, keys, end)).await?);
-        }
-        changes.extend(deleted.iter().map(|change| deletion(change.key.clone(), end)));
-        self.add_leases_of(&changes).await?;
-        self.store.write_revisions(&changes, end, kind).await
-    }
-}
-
-impl Difference {
-    /// Returns whether writes to etcd explain the difference. The store has all keys of the revision `complete`, and an
-    /// interrupted copy may have added the changes up to `written`.
-    fn is_later_change(&self, complete: i64, written: i64) -> bool {
-        let (etcd, store) = match self {
-            Self::OnlyInStore(_) => return true,
-            Self::OnlyInEtcd(etcd) => (etcd, None),
-            Self::Changed { etcd, store } => (etcd, Some(store)),
-        };
-        let is_overwritten = store.is_some_and(|store| {
-            store.create_revision == etcd.create_revision && store.version < etcd.version
-        });
-        etcd.mod_revision > written && (is_overwritten || etcd.create_revision > complete)
-    }
-
-    /// Returns the write that removes the difference. The revision of a delete is unknown, so it gets `revision`.
-    fn into_change(self, revision: i64) -> KeyValue {
-        match self {
-            Self::OnlyInEtcd(etcd) | Self::Changed { etcd, .. } => etcd,
-            Self::OnlyInStore(store) => deletion(store.key, revision),
+        follower.add_leases_of(changes).await?;
+        match kind.is_copy() {
+            true => follower.destination.write_copy(changes, self.newest, kind).await,
+            false => follower.destination.write_revisions(changes, self.newest, kind).await,
         }
     }
 }
 
-/// Every user of Remex can read the reason, so it names no key.
-fn diverged(revision: i64) -> Error {
-    Error::Diverged(format!(
-        "etcd was restored or replaced: its keys do not match those that Remex has copied up to \
-         revision {revision}"
-    ))
+/// Reads the keys of the store in order.
+struct StoredKeys {
+    page: VecDeque<KeyValue>,
+    /// The key after which the next page begins. `None` after the last page.
+    after: Option<Bytes>,
 }
 
-fn deletion(key: Bytes, mod_revision: i64) -> KeyValue {
-    KeyValue { key, mod_revision, ..KeyValue::default() }
-}
+impl StoredKeys {
+    fn after(key: Bytes) -> Self {
+        Self { page: VecDeque::new(), after: Some(key) }
+    }
 
-fn size_of_change(change: &KeyValue) -> usize {
-    size_of::<KeyValue>() + change.key.len() + change.value.len()
+    async fn next_before(
+        &mut self,
+        store: &mut Store,
+        end: Option<&Bytes>,
+    ) -> Result<Option<KeyValue>, Error> {
+        if self.page.is_empty()
+            && let Some(after) = self.after.take()
+        {
+            let page = store.read_page(after).await?;
+            if page.more {
+                self.after = page.kvs.last().map(|kv| kv.key.clone());
+            }
+            self.page = page.kvs.into();
+        }
+        Ok(self.page.pop_front_if(|kv| end.is_none_or(|end| kv.key < *end)))
+    }
 }

@@ -1,35 +1,33 @@
 //! [`Mirror`]: an importer that repeats the revisions of etcd, and stores its position in the target.
 //!
-//! It reads etcd only with ranges and a watch. Each attempt begins at the stored position, so every failure has the same
-//! remedy: another attempt, of this importer or of a later one.
+//! It reads etcd only with ranges and a watch, and a later importer continues where this one has stopped.
 //!
-//! - `follow`: one attempt. `copy`: the comparison of all keys. `store`: the writes to Remex.
+//! - `store`: the writes to Remex. `resume`: the start of each attempt of the [`Follower`].
+//! - `check`: whether etcd is still the same. `copy`, `differences`: the first copy, and the copy after a gap.
+//! - `in_node`: an importer in the process of its node.
 //!
-//! Missing: the history before the first copy.
+//! Missing: the history before the end of the first copy.
 
+mod check;
 mod copy;
-mod follow;
+mod differences;
 pub(super) mod in_node;
+mod resume;
 mod store;
 
-use std::time::Duration;
-
 use bytes::Bytes;
-use remex_etcd::proto::method::{AUTH_ENABLE, PREPARE_IMPORT, RANGE};
-use remex_etcd::proto::{Empty, MirrorClaim, MirrorResponse, RangeRequest};
+use remex_etcd::proto::method::{AUTH_ENABLE, PREPARE_IMPORT};
+use remex_etcd::proto::{Empty, MirrorReport, MirrorResponse};
 use remex_etcd::{Code, Status};
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
-use self::store::{REPORT_INTERVAL, Store};
-use super::accounts::Accounts;
-use super::follow::has_accounts;
-use super::link::{Link, RETRY_PAUSE, RETRY_TIME};
-use super::source::{self, ALL_KEYS};
+use self::store::Store;
+use super::follower::{Destination, Follower, REPORT_INTERVAL, check_cluster_id};
+use super::link::Link;
 use super::target::Target;
-use super::{Error, EtcdSnapshot, Progress, Summary, download, users};
+use super::{Error, EtcdSnapshot, Progress, Summary, source, users};
 
-/// Longest pause after a failure that needs an operator. Each attempt may read all keys of etcd.
-const PAUSE_MAX: Duration = Duration::from_secs(30);
+type MirrorFollower<'a> = Follower<'a, Store>;
 
 /// Which targets an importer accepts, apart from a cluster that already follows etcd.
 // Exhaustive: only the program uses it.
@@ -45,48 +43,29 @@ pub enum Start {
 
 /// An importer for a target that stores how far it has followed etcd.
 pub struct Mirror<'a> {
-    source: Link,
-    /// The URLs of etcd, for messages.
-    name: String,
-    store: Store<'a>,
-    /// The users and roles for the switch. Without them, the target is read-only.
-    accounts: Option<Accounts>,
-    /// Whether the keys were compared on the current connection to etcd.
-    is_checked: bool,
-    /// Whether the last copy after a compaction has not ended.
-    is_filling_gap: bool,
-    /// If etcd does not list its leases: the id of the last checked lease.
-    checked_lease: Option<i64>,
-    /// The revision of the last copy of this importer.
-    copied_revision: i64,
+    follower: MirrorFollower<'a>,
+    /// With [`Start::Replace`]: the position of a store that could not be compared with etcd yet.
+    replaceable: Option<i64>,
 }
 
 impl std::fmt::Debug for Mirror<'_> {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        formatter.debug_struct("Mirror").field("name", &self.name).finish_non_exhaustive()
+        formatter.debug_struct("Mirror").finish_non_exhaustive()
     }
 }
 
 impl<'a> Mirror<'a> {
     /// Returns an importer that makes its target read-only. `name` has the URLs of etcd.
     pub fn new(source: Link, name: String, target: Link, progress: &'a dyn Fn(Progress)) -> Self {
-        let mut store = Store::new(target, progress);
-        store.source_addresses = source.addresses();
         Self {
-            source,
-            name,
-            store,
-            accounts: None,
-            is_checked: false,
-            is_filling_gap: false,
-            checked_lease: None,
-            copied_revision: 0,
+            follower: Follower::new(source, Store::new(target, name), progress),
+            replaceable: None,
         }
     }
 
     /// Returns the links to etcd and to the target.
     pub fn into_links(self) -> (Link, Link) {
-        (self.source, self.store.link)
+        (self.follower.source, self.follower.destination.link)
     }
 
     /// Becomes the only importer of the target.
@@ -94,40 +73,68 @@ impl<'a> Mirror<'a> {
     /// # Errors
     /// Fails without a change of the keys if the target does not fit `start`.
     pub async fn begin(&mut self, start: Start) -> Result<(), Error> {
-        self.store.read().await?;
-        if self.store.state.is_active {
-            // A wrong URL must not stop an importer that works. An etcd that is down is checked later.
-            if start == Start::Empty
-                && self.store.state.has_importer
-                && let Ok(header) = source::read_header(&mut self.source).await
-            {
-                self.check_cluster_id(header.cluster_id)?;
-            }
-            self.claim(0).await?;
-            if start != Start::Replace {
-                return Ok(());
-            }
-            match self.check_source().await {
-                Err(Error::Diverged(_)) => self.store.report = Default::default(),
-                result => return result,
-            }
+        let Follower { source, destination: store, .. } = &mut self.follower;
+        store.read().await?;
+        if !store.state.is_active {
+            return self.begin_copy(start).await;
         }
-        let revision = self.store.state.revision;
+        // A wrong URL must not stop an importer that works. An etcd that is down is checked later.
+        if start == Start::Empty
+            && store.state.has_importer
+            && let Ok(header) = source::read_header(source).await
+        {
+            check_cluster_id(store.state.cluster_id, header.cluster_id)?;
+        }
+        let has_other_source = store.state.source != store.source;
+        store.claim(0).await?;
+        if store.state.has_diverged && has_other_source {
+            // The verdict was about other URLs. Only a sync clears it, so this repeats the last one.
+            let synced_age_ms = store.state.lag_ms;
+            let problem = "the keys have not been compared with those of etcd yet".to_owned();
+            store
+                .report(MirrorReport {
+                    is_synced: true,
+                    synced_age_ms,
+                    problem,
+                    ..MirrorReport::default()
+                })
+                .await?;
+        }
+        if start != Start::Replace {
+            return Ok(());
+        }
+        match Box::pin(resume::check_source(&mut self.follower)).await {
+            Err(Error::Diverged(_)) => return self.begin_copy(start).await,
+            result => result?,
+        }
+        let store = &self.follower.destination;
+        if !store.is_checked {
+            self.replaceable = Some(store.position());
+        }
+        Ok(())
+    }
+
+    /// Claims the target for a first copy.
+    async fn begin_copy(&mut self, start: Start) -> Result<(), Error> {
+        let Follower { source, destination: store, reports, .. } = &mut self.follower;
+        let revision = store.state.revision;
         if start == Start::Unused && revision > 1 {
             return Err(has_keys());
         }
-        if start == Start::Empty && !self.store.read_page(Bytes::new()).await?.kvs.is_empty() {
+        if start == Start::Empty && !store.read_page(Bytes::new()).await?.kvs.is_empty() {
             return Err(has_keys());
         }
         if start != Start::Unused {
-            // The page also shows whether the user may read all keys.
-            let page = source::read_page(&mut self.source, ALL_KEYS, 1, 0).await;
-            let etcd = page.map_err(Error::Source)?.header.unwrap_or_default().revision;
+            let etcd = source::read_header(source).await.map_err(Error::Source)?.revision;
+            // This shows whether the user may read all keys.
+            source::count_keys(source).await.map_err(Error::Source)?;
             if revision > 1 && revision >= etcd {
                 return Err(Error::Ahead { revision, etcd });
             }
         }
-        self.claim(revision).await
+        reports.next = MirrorReport::default();
+        store.interrupted = None;
+        store.claim(revision).await
     }
 
     /// Like [`Mirror::begin`], for an import that ends with [`Mirror::switch`]. Clients can write to its target, which ends it.
@@ -138,14 +145,16 @@ impl<'a> Mirror<'a> {
         if let Some(id) = snapshot.find_negative_lease() {
             return Err(Error::NegativeLease(id));
         }
-        match self.store.link.call(PREPARE_IMPORT, &snapshot.needs()).await {
+        let store = &mut self.follower.destination;
+        match store.link.call(PREPARE_IMPORT, &snapshot.needs()).await {
             Err(status) if status.code() != Code::AlreadyExists => {
                 return Err(Error::Target(status));
             }
             _ => {}
         }
-        self.accounts = Some(snapshot.accounts.clone());
-        self.copied_revision = snapshot.revision;
+        self.follower.accounts = Some(snapshot.accounts.clone());
+        store.is_read_only = false;
+        store.copied_revision = snapshot.revision;
         self.begin(start).await
     }
 
@@ -154,14 +163,16 @@ impl<'a> Mirror<'a> {
     /// # Errors
     /// Fails if the mirror ends, or if the target is unavailable.
     pub async fn stand_by(&mut self) -> Result<(), Error> {
-        self.is_checked = false;
+        let store = &mut self.follower.destination;
+        store.is_checked = false;
+        store.interrupted = None;
         loop {
-            self.store.read().await?;
-            if !self.store.state.is_active {
-                return self.store.check_claim();
+            store.read().await?;
+            if !store.state.is_active {
+                return store.check_claim();
             }
-            if !self.store.state.has_importer {
-                return self.claim(0).await;
+            if !store.state.has_importer {
+                return store.claim(0).await;
             }
             sleep(REPORT_INTERVAL).await;
         }
@@ -173,33 +184,23 @@ impl<'a> Mirror<'a> {
     /// # Errors
     /// Fails if the mirror has ended, has another importer, or differs from etcd. A read-only mirror outlasts all other failures.
     pub async fn run(&mut self, should_stop: &dyn Fn() -> bool) -> Result<Option<Status>, Error> {
-        let (mut pause, mut failing_since) = (RETRY_PAUSE, None);
         loop {
-            let before = self.store.state.position;
-            let error = match Box::pin(self.attempt(should_stop)).await {
-                Ok(()) => return Ok(None),
-                Err(error) => error,
+            let reason = match Box::pin(self.follower.run(should_stop)).await {
+                Err(Error::Diverged(reason)) => reason,
+                result => return result,
             };
-            if self.store.state.position > before {
-                (pause, failing_since) = (RETRY_PAUSE, None);
+            let Follower { destination: store, reports, .. } = &mut self.follower;
+            let report = MirrorReport {
+                problem: reason.clone(),
+                has_diverged: true,
+                ..reports.next.clone()
+            };
+            // If the report is lost, the next importer makes the same check.
+            store.report(report).await.ok();
+            if self.replaceable.take() != Some(store.position()) {
+                return Err(Error::Diverged(reason));
             }
-            let is_temporary = self.is_temporary(&error);
-            let error = self.record_failure(error).await?;
-            let is_late = should_stop()
-                && failing_since.get_or_insert_with(Instant::now).elapsed() > RETRY_TIME;
-            match error {
-                Error::Source(status) if is_late && self.store.is_complete() => {
-                    return Ok(Some(status));
-                }
-                error if is_late || !is_temporary && self.accounts.is_some() => return Err(error),
-                _ => {}
-            }
-            pause = (2 * pause).min(if is_temporary { REPORT_INTERVAL } else { PAUSE_MAX });
-            let mut waiting = std::pin::pin!(sleep(pause));
-            if self.store.report_during(&mut waiting).await.is_err() {
-                // The next attempt finds the cause.
-                waiting.await;
-            }
+            self.begin_copy(Start::Replace).await?;
         }
     }
 
@@ -208,35 +209,30 @@ impl<'a> Mirror<'a> {
     /// # Errors
     /// Fails if Remex is unavailable, or if another client has written to it.
     pub async fn switch(
-        mut self,
+        self,
         replace: bool,
         unconfirmed: Option<Status>,
     ) -> Result<Summary, Error> {
-        let accounts = self.accounts.take().unwrap_or_default();
-        let mut target = Target::new(self.store.link);
+        let Follower { destination: mut store, accounts, leases, .. } = self.follower;
+        let accounts = accounts.unwrap_or_default();
+        let mut target = Target::new(store.link);
         let imported = Box::pin(users::import(&accounts, &mut target, replace)).await?;
-        self.store.link = target.link;
-        let count = RangeRequest {
-            key: ALL_KEYS,
-            range_end: ALL_KEYS,
-            count_only: true,
-            ..RangeRequest::default()
-        };
-        let keys = self.store.link.call(RANGE, &count).await.map_err(Error::Target)?.count;
-        self.store.read().await?;
-        self.store.check_claim()?;
-        let etcd_revision = self.store.state.position;
-        self.store.end().await?;
+        store.link = target.link;
+        let keys = source::count_keys(&mut store.link).await.map_err(Error::Target)?;
+        store.read().await?;
+        store.check_claim()?;
+        let etcd_revision = store.state.position;
+        store.end().await?;
         let mut authentication = None;
         if accounts.is_enabled {
-            authentication = Some(self.store.link.call(AUTH_ENABLE, &Empty {}).await.map(drop));
+            authentication = Some(store.link.call(AUTH_ENABLE, &Empty {}).await.map(drop));
         }
         Ok(Summary {
-            keys: keys.cast_unsigned(),
-            leases: self.store.leases.len() as u64,
-            snapshot_revision: self.copied_revision,
+            keys,
+            leases: leases.known.len() as u64,
+            snapshot_revision: store.copied_revision,
             etcd_revision,
-            revision: self.store.state.revision,
+            revision: store.state.revision,
             accounts: imported,
             authentication,
             unconfirmed,
@@ -251,7 +247,7 @@ impl<'a> Mirror<'a> {
         target: Link,
         may_end: impl FnOnce(&MirrorResponse) -> Result<(), E>,
     ) -> Result<Result<(MirrorResponse, i64), E>, Error> {
-        let mut store = Store::new(target, &drop);
+        let mut store = Store::new(target, String::new());
         store.read().await?;
         let before = store.state.clone();
         if let Err(refusal) = may_end(&before) {
@@ -259,68 +255,6 @@ impl<'a> Mirror<'a> {
         }
         store.end().await?;
         Ok(Ok((before, store.state.revision)))
-    }
-
-    /// With a `start` other than 0, begins a first copy.
-    async fn claim(&mut self, start: i64) -> Result<(), Error> {
-        let claim = MirrorClaim {
-            source: self.name.clone(),
-            is_read_only: self.accounts.is_none(),
-            start: start.cast_unsigned(),
-        };
-        self.store.claim(claim).await
-    }
-
-    async fn attempt(&mut self, should_stop: &dyn Fn() -> bool) -> Result<(), Error> {
-        self.store.read().await?;
-        self.store.check_claim()?;
-        self.follow(should_stop).await?;
-        // Only a snapshot has the password hashes.
-        let Some(accounts) = &mut self.accounts else { return Ok(()) };
-        if !self.store.wait(has_accounts(accounts, &mut self.source)).await? {
-            let downloading = Box::pin(download(&mut self.source, self.store.progress));
-            *accounts = self.store.report_during(downloading).await??.accounts;
-        }
-        Ok(())
-    }
-
-    fn is_temporary(&self, error: &Error) -> bool {
-        match error {
-            // A compaction has interrupted a copy.
-            Error::Source(status) => {
-                self.source.is_temporary(status) || *status == Status::COMPACTED
-            }
-            Error::Target(status) => self.store.link.is_temporary(status),
-            _ => false,
-        }
-    }
-
-    /// Shows and reports the failure of an attempt, and returns it. Fails if no further attempt may follow.
-    async fn record_failure(&mut self, error: Error) -> Result<Error, Error> {
-        match &error {
-            Error::Ended { .. } | Error::OtherImporter => return Err(error),
-            Error::Diverged(reason) => {
-                self.store.report.problem.clone_from(reason);
-                self.store.report.has_diverged = true;
-                // If the report is lost, the next importer makes the same check.
-                self.store.send_report(None).await.ok();
-                return Err(error);
-            }
-            Error::Source(_) => {
-                self.source.disconnect();
-                self.is_checked = false;
-                self.checked_lease = None;
-            }
-            Error::Target(status) if status.code() == Code::FailedPrecondition => {
-                // A read that fails leaves the last state, in which this importer had the claim.
-                self.store.read().await.ok();
-                self.store.check_claim()?;
-            }
-            Error::Target(_) => self.store.link.disconnect(),
-            _ => {}
-        }
-        self.store.set_problem(error.to_string());
-        Ok(error)
     }
 }
 

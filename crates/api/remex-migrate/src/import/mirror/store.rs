@@ -1,62 +1,53 @@
-//! [`Store`]: the writes of one importer to its mirror, and its reports.
-
-use std::collections::BTreeSet;
-use std::pin::pin;
-use std::time::Duration;
+//! [`Store`]: the writes of one importer to its mirror.
 
 use bytes::Bytes;
-use remex_etcd::Status;
+use remex_etcd::Code;
 use remex_etcd::proto::method::{MIRROR, MIRROR_KEYS};
 use remex_etcd::proto::{
     Empty, KeyValue, MirrorClaim, MirrorKeysRequest, MirrorKeysResponse, MirrorReport,
     MirrorRequest, MirrorResponse, MirrorStep,
 };
 use remex_model::mirror::{MirrorWrite, StepKind};
-use tokio::time::{Instant, sleep_until};
 
+use super::copy::KeyCopy;
+use super::resume;
+use crate::import::Error;
+use crate::import::follower::{Destination, Follower};
 use crate::import::link::Link;
+use crate::import::source::ChangeStream;
 use crate::import::target::{Changes, STEP_BYTES, encode_lease_steps};
-use crate::import::{Error, Progress};
 
-/// The importer writes at least once in this time, so that the cluster notices its death.
-pub(super) const REPORT_INTERVAL: Duration = Duration::from_secs(1);
-
-/// A request to etcd that takes longer is reported as a problem, although it may still succeed.
-const RESPONSE_TIME: Duration = Duration::from_secs(3);
-
-pub(super) struct Store<'a> {
+pub(super) struct Store {
     pub(super) link: Link,
-    pub(super) progress: &'a dyn Fn(Progress),
+    /// The URLs of etcd.
+    pub(super) source: String,
+    pub(super) is_read_only: bool,
     /// The last response.
     pub(super) state: MirrorResponse,
-    /// The next report.
-    pub(super) report: MirrorReport,
-    /// The ids of the leases in the store.
-    pub(super) leases: BTreeSet<i64>,
-    /// The addresses of etcd, whose lookup can be the reason for a late response.
-    pub(super) source_addresses: Vec<String>,
+    /// Whether the keys were compared on the current connection to etcd.
+    pub(super) is_checked: bool,
+    /// A copy that the next attempt continues.
+    pub(super) interrupted: Option<KeyCopy>,
+    /// The revision of the last copy of this importer.
+    pub(super) copied_revision: i64,
     importer: u64,
     number: u64,
-    reported: Instant,
 }
 
-impl<'a> Store<'a> {
-    pub(super) fn new(link: Link, progress: &'a dyn Fn(Progress)) -> Self {
+impl Store {
+    pub(super) fn new(link: Link, mut source: String) -> Self {
+        shorten(&mut source);
         Self {
             link,
-            progress,
+            source,
+            is_read_only: true,
             state: MirrorResponse::default(),
-            report: MirrorReport::default(),
-            leases: BTreeSet::new(),
-            source_addresses: Vec::new(),
+            is_checked: false,
+            interrupted: None,
+            copied_revision: 0,
             importer: fastrand::u64(1..),
             number: 0,
-            reported: Instant::now(),
         }
-    }
-
-    pub(super) fn is_complete(&self) -> bool {
-        self.state.position == self.state.revision
     }
 
     /// Updates [`Store::state`].
@@ -77,8 +68,13 @@ impl<'a> Store<'a> {
         Ok(())
     }
 
-    pub(super) async fn claim(&mut self, mut claim: MirrorClaim) -> Result<(), Error> {
-        shorten(&mut claim.source);
+    /// Becomes the only importer. With a `start` other than 0, begins a first copy.
+    pub(super) async fn claim(&mut self, start: i64) -> Result<(), Error> {
+        let claim = MirrorClaim {
+            source: self.source.clone(),
+            is_read_only: self.is_read_only,
+            start: start.cast_unsigned(),
+        };
         self.write(MirrorRequest { claim: Some(claim), ..MirrorRequest::default() }).await
     }
 
@@ -91,85 +87,9 @@ impl<'a> Store<'a> {
         Ok(())
     }
 
-    /// Sends [`Store::report`]. The store has everything that etcd had at the time `synced`.
-    pub(super) async fn send_report(&mut self, synced: Option<Instant>) -> Result<(), Error> {
-        let mut report = self.report.clone();
-        shorten(&mut report.problem);
-        if let Some(synced) = synced {
-            report.is_synced = true;
-            report.synced_age_ms = synced.elapsed().as_millis().try_into().unwrap_or(u64::MAX);
-        }
-        self.reported = Instant::now();
-        self.write(MirrorRequest { report: Some(report), ..MirrorRequest::default() }).await
-    }
-
-    /// Reports at intervals until a future is ready.
-    pub(super) async fn report_during<T>(
-        &mut self,
-        future: impl Future<Output = T>,
-    ) -> Result<T, Error> {
-        let mut future = pin!(future);
-        loop {
-            if self.reported.elapsed() >= REPORT_INTERVAL {
-                self.send_report(None).await?;
-            }
-            tokio::select! {
-                biased;
-                output = &mut future => return Ok(output),
-                () = sleep_until(self.reported + REPORT_INTERVAL) => {}
-            }
-        }
-    }
-
-    /// Waits for a request to etcd.
-    pub(super) async fn wait<T>(
-        &mut self,
-        request: impl Future<Output = Result<T, Status>>,
-    ) -> Result<T, Error> {
-        let mut request = pin!(request);
-        let early = self.report_during(tokio::time::timeout(RESPONSE_TIME, &mut request)).await?;
-        if let Ok(response) = early {
-            return response.map_err(Error::Source);
-        }
-        let is_new = self.report.problem.is_empty();
-        if is_new {
-            let lookup =
-                self.source_addresses.iter().find_map(|it| remex_tls::dns::find_problem(it));
-            self.set_problem(
-                lookup.map_or("etcd does not respond".to_owned(), |it| it.to_string()),
-            );
-        }
-        let response = self.report_during(request).await?.map_err(Error::Source)?;
-        if is_new {
-            self.report.problem.clear();
-        }
-        Ok(response)
-    }
-
-    /// Shows a problem unless it is the last one, and keeps it for the next reports.
-    pub(super) fn set_problem(&mut self, problem: String) {
-        if problem != self.report.problem {
-            (self.progress)(Progress::Waiting(problem.clone()));
-        }
-        self.report.problem = problem;
-    }
-
     pub(super) async fn read_page(&mut self, after: Bytes) -> Result<MirrorKeysResponse, Error> {
         let request = MirrorKeysRequest { after };
         self.link.call_once(MIRROR_KEYS, &request).await.map_err(Error::Target)
-    }
-
-    /// Adds leases, each with its time to live in seconds.
-    pub(super) async fn add_leases(&mut self, leases: &[(i64, i64)]) -> Result<(), Error> {
-        self.write_leases(leases, Some(0)).await?;
-        self.leases.extend(leases.iter().map(|(id, _)| id));
-        Ok(())
-    }
-
-    pub(super) async fn end_leases(&mut self, ids: &BTreeSet<i64>) -> Result<(), Error> {
-        self.leases.retain(|id| !ids.contains(id));
-        let leases: Vec<_> = ids.iter().map(|id| (*id, 0)).collect();
-        self.write_leases(&leases, None).await
     }
 
     async fn write_leases(
@@ -247,6 +167,67 @@ impl<'a> Store<'a> {
 
     fn step_bytes(&self) -> usize {
         STEP_BYTES.min(self.state.request_bytes_max.try_into().unwrap_or(usize::MAX))
+    }
+}
+
+impl Destination for Store {
+    fn position(&self) -> i64 {
+        self.state.position
+    }
+
+    fn is_complete(&self) -> bool {
+        self.state.position == self.state.revision
+    }
+
+    fn has_history(&self) -> bool {
+        true
+    }
+
+    async fn resume(follower: &mut Follower<'_, Self>) -> Result<ChangeStream, Error> {
+        resume::resume(follower).await
+    }
+
+    async fn copy_again(
+        follower: &mut Follower<'_, Self>,
+        oldest: i64,
+    ) -> Result<ChangeStream, Error> {
+        resume::fill_gap(follower, oldest).await
+    }
+
+    async fn recover(&mut self, error: &Error) -> Result<bool, Error> {
+        match error {
+            Error::Source(_) => self.is_checked = false,
+            Error::Target(status) if status.code() == Code::FailedPrecondition => {
+                // A read that fails leaves the last state, in which this importer had the claim.
+                self.read().await.ok();
+                self.check_claim()?;
+            }
+            Error::Target(status) => {
+                self.link.disconnect();
+                return Ok(self.link.is_temporary(status));
+            }
+            _ => {}
+        }
+        Ok(false)
+    }
+
+    async fn repeat(&mut self, changes: &[KeyValue]) -> Result<(), Error> {
+        let end = changes.last().map_or(self.state.position, |change| change.mod_revision);
+        self.write_revisions(changes, end, StepKind::Revisions).await
+    }
+
+    async fn add_leases(&mut self, leases: &[(i64, i64)]) -> Result<(), Error> {
+        self.write_leases(leases, Some(0)).await
+    }
+
+    async fn end_leases(&mut self, ids: &[i64]) -> Result<(), Error> {
+        let leases = Vec::from_iter(ids.iter().map(|id| (*id, 0)));
+        self.write_leases(&leases, None).await
+    }
+
+    async fn report(&mut self, mut report: MirrorReport) -> Result<(), Error> {
+        shorten(&mut report.problem);
+        self.write(MirrorRequest { report: Some(report), ..MirrorRequest::default() }).await
     }
 }
 

@@ -387,7 +387,7 @@ impl Import {
         let copy = async |target| {
             let mut importer = Importer::copy(snapshot, target, self.replace, progress).await?;
             if let Some((etcd, _)) = etcd {
-                importer.follow(etcd, &|| should_stop.get(), progress).await?;
+                importer = importer.follow(etcd, &|| should_stop.get(), progress).await?;
             }
             importer.finish().await
         };

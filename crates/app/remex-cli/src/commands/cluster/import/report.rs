@@ -79,9 +79,6 @@ impl<'a> Reporter<'a> {
                 );
                 (text, 1, 1)
             }
-            Progress::Reconnecting(reason) => {
-                return self.interrupt(&format!("Lost the connection to etcd, retrying: {reason}"));
-            }
             Progress::Waiting(reason) => {
                 let reason = output::on_a_line(reason, usize::MAX);
                 return self.interrupt(&format!("Cannot follow etcd, retrying: {reason}"));
@@ -223,6 +220,9 @@ fn describe(error: Error, repeat: &str, user: &str, globals: &Globals) -> Failur
             (_, exit) => (exit, repeat.to_owned()),
         },
         Error::File(_) => (Exit::CheckFailed, repeat.to_owned()),
+        Error::TemporaryFile(_) => {
+            (Exit::Failure, "set TMPDIR to a directory with more space".to_owned())
+        }
         Error::NegativeLease(_) => (Exit::Failure, format!("revoke the lease in etcd; {repeat}")),
         Error::Diverged(_) => (
             Exit::CheckFailed,

@@ -1,5 +1,8 @@
 //! A gRPC client for etcd and for Remex. It has one connection, and does not retry.
 
+mod parts;
+mod traffic;
+
 use std::fmt::Display;
 use std::marker::PhantomData;
 
@@ -13,6 +16,9 @@ use percent_encoding::percent_decode;
 use remex_tls::{ClientTls, connect_tcp, dns, explain_refusal};
 use tokio::io::BufReader;
 
+pub use self::parts::{Part, PartReceiver};
+use self::traffic::Counted;
+pub use self::traffic::Traffic;
 use crate::frame::{self, Encode, PREFIX_BYTES};
 use crate::proto::Message;
 use crate::proto::method::Method;
@@ -45,6 +51,19 @@ impl Client {
     /// # Errors
     /// [`Code::Unavailable`] with the cause.
     pub async fn connect(address: &str, tls: Option<&ClientTls>) -> Result<Self, Status> {
+        Self::connect_with(address, tls, STREAM_WINDOW_BYTES, Traffic::default()).await
+    }
+
+    /// Like [`Client::connect`]. The server may send `window_bytes` on each stream before the client reads them.
+    ///
+    /// # Errors
+    /// [`Code::Unavailable`] with the cause.
+    pub async fn connect_with(
+        address: &str,
+        tls: Option<&ClientTls>,
+        window_bytes: u32,
+        traffic: Traffic,
+    ) -> Result<Self, Status> {
         let authority: Authority = address.parse().map_err(unavailable)?;
         let addresses = dns::resolve(address).await.map_err(unavailable)?;
         let socket = connect_tcp(&*addresses).await.map_err(unavailable)?;
@@ -60,9 +79,9 @@ impl Client {
             None => (Scheme::HTTP, socket.into()),
         };
         let handshake = h2::client::Builder::new()
-            .initial_window_size(STREAM_WINDOW_BYTES)
+            .initial_window_size(window_bytes)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-            .handshake(BufReader::with_capacity(READ_BYTES, stream));
+            .handshake(BufReader::with_capacity(READ_BYTES, Counted { stream, traffic }));
         let (sender, connection) = handshake.await.map_err(unavailable)?;
         // The requests report the error of a connection.
         tokio::spawn(connection);
@@ -216,18 +235,19 @@ impl<R: Message> Receiver<R> {
                 && self.buffer.len() >= PREFIX_BYTES + length
             {
                 self.buffer.advance(PREFIX_BYTES);
-                let decoded = R::decode(self.buffer.split_to(length).freeze());
-                return decoded
-                    .map(Some)
-                    .map_err(|error| Status::new(Code::Internal, error.to_string()));
+                return decode(self.buffer.split_to(length)).map(Some);
             }
             if let State::Ended(result) = &self.state {
                 return result.clone().map(|()| None);
             }
-            match self.receive().await {
-                Ok(data) => self.buffer.extend_from_slice(&data),
-                Err(error) => self.state = State::Ended(Err(unavailable(error))),
-            }
+            self.fill_buffer().await;
+        }
+    }
+
+    async fn fill_buffer(&mut self) {
+        match self.receive().await {
+            Ok(data) => self.buffer.extend_from_slice(&data),
+            Err(error) => self.state = State::Ended(Err(unavailable(error))),
         }
     }
 
@@ -273,6 +293,10 @@ impl<R: Message> Receiver<R> {
         }
         Ok(Bytes::new())
     }
+}
+
+fn decode<R: Message>(bytes: BytesMut) -> Result<R, Status> {
+    R::decode(bytes.freeze()).map_err(|error| Status::new(Code::Internal, error.to_string()))
 }
 
 fn status(headers: &HeaderMap) -> Option<Result<(), Status>> {

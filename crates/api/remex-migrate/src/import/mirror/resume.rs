@@ -1,0 +1,94 @@
+//! Brings a mirror to a revision from which a watch can continue.
+
+use remex_etcd::Status;
+
+use super::MirrorFollower;
+use super::check::check_keys;
+use super::copy::KeyCopy;
+use crate::import::follower::{Destination, check_revision};
+use crate::import::link::in_time;
+use crate::import::source::{self, ChangeStream};
+use crate::import::{Error, Progress};
+
+/// Begins an attempt, and returns the changes after the position of the store.
+pub(super) async fn resume(follower: &mut MirrorFollower<'_>) -> Result<ChangeStream, Error> {
+    let store = &mut follower.destination;
+    store.read().await?;
+    store.check_claim()?;
+    // The claim discards the parts of a revision, and the writes of the last attempt that are still on their way.
+    store.claim(0).await?;
+    follower.leases.known = source::list_leases(&mut store.link).await.map_err(Error::Target)?;
+    check_source(follower).await?;
+
+    if let Some(copy) = follower.destination.interrupted.take()
+        && copy.can_continue(follower)
+    {
+        let changes = copy.run_with_watch(follower).await?;
+        // etcd may have been restored during the interruption.
+        follower.destination.is_checked = false;
+        check_source(follower).await?;
+        return Ok(changes);
+    }
+    if !follower.destination.is_complete() {
+        return KeyCopy::new(follower).await?.run_with_watch(follower).await;
+    }
+    let mut changes = follower.open_changes(Some(follower.destination.position())).await?;
+    if follower.destination.is_checked {
+        return Ok(changes);
+    }
+    let oldest = follower
+        .request(async |source| in_time(&source.traffic, read_oldest(&mut changes)).await)
+        .await?;
+    fill_gap(follower, oldest).await
+}
+
+/// Fails if the store has followed another etcd. After a compaction, the next copy makes this check.
+pub(super) async fn check_source(follower: &mut MirrorFollower<'_>) -> Result<(), Error> {
+    follower.reports.next.cluster_id = follower.destination.state.cluster_id;
+    let newest = follower.read_revision().await?;
+    // In the middle of a copy, the store is beyond its position.
+    check_revision(follower.destination.state.revision, newest)?;
+    follower.reports.clear_problem(&mut follower.destination).await?;
+    if follower.destination.is_checked || follower.destination.position() == 0 {
+        return Ok(());
+    }
+    if follower.destination.is_complete() {
+        match Box::pin(check_keys(follower)).await {
+            Err(Error::Source(status)) if status == Status::COMPACTED => {}
+            result => {
+                follower.destination.is_checked = result.is_ok();
+                return result;
+            }
+        }
+    }
+    // An earlier comparison has failed, and a copy could miss the same difference.
+    let state = &follower.destination.state;
+    if state.has_diverged { Err(Error::Diverged(state.problem.clone())) } else { Ok(()) }
+}
+
+/// Copies the changed keys, and returns the changes after them. etcd has no revision before `oldest`.
+pub(super) async fn fill_gap(
+    follower: &mut MirrorFollower<'_>,
+    oldest: i64,
+) -> Result<ChangeStream, Error> {
+    follower.show(Progress::Compacted);
+    // The oldest revision leaves the shortest gap, but the next compaction removes it.
+    match KeyCopy::new(follower).await?.run_at(follower, oldest).await {
+        Ok(()) => follower.open_changes(Some(oldest)).await,
+        Err(Error::Source(status)) if status == Status::COMPACTED => {
+            KeyCopy::new(follower).await?.run_with_watch(follower).await
+        }
+        Err(error) => Err(error),
+    }
+}
+
+/// Returns the oldest revision of etcd, from a watch whose start is known to be compacted.
+async fn read_oldest(changes: &mut ChangeStream) -> Result<i64, Status> {
+    loop {
+        match changes.next().await {
+            Err(status) if status == Status::COMPACTED => return Ok(changes.compacted),
+            Err(status) => return Err(status),
+            Ok(_) => {}
+        }
+    }
+}

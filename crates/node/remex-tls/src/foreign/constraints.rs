@@ -2,9 +2,11 @@
 
 use std::net::IpAddr;
 
-use x509_parser::extensions::{GeneralName, GeneralSubtree, NameConstraints};
+use x509_parser::asn1_rs::FromDer;
+use x509_parser::extensions::GeneralName;
 
 use super::names::{Name, is_domain, is_invalid_text, read_address, split_mailbox};
+use super::syntax::{EXCLUDED, split};
 
 pub(super) struct Constraints<'a> {
     permitted: Vec<Subtree<'a>>,
@@ -28,20 +30,24 @@ enum List {
 }
 
 impl<'a> Constraints<'a> {
-    pub(super) fn read(extension: &NameConstraints<'a>) -> Result<Self, String> {
+    /// Reads the value of a [well-formed](super::syntax::is_well_formed) extension. The parser of certificates would drop a
+    /// whole list because of one entry.
+    pub(super) fn read(value: &'a [u8]) -> Result<Self, String> {
+        const INVALID: &str = "has invalid name constraints";
+        let mut permitted = Vec::new();
+        let mut excluded = Vec::new();
         let mut has_unknown_kind = false;
-        let mut read_list = |list: &Option<Vec<GeneralSubtree<'a>>>| {
-            let mut subtrees = Vec::new();
-            for subtree in list.iter().flatten() {
-                match Subtree::read(&subtree.base)? {
-                    Some(subtree) => subtrees.push(subtree),
+        let lists = split(value).and_then(|outer| outer.first()?.parts()).ok_or(INVALID)?;
+        for list in lists {
+            for entry in split(list.content).ok_or(INVALID)? {
+                let (_, base) = GeneralName::from_der(entry.content).or(Err(INVALID))?;
+                match Subtree::read(&base)? {
+                    Some(subtree) if list.tag == EXCLUDED => excluded.push(subtree),
+                    Some(subtree) => permitted.push(subtree),
                     None => has_unknown_kind = true,
                 }
             }
-            Ok::<_, String>(subtrees)
-        };
-        let permitted = read_list(&extension.permitted_subtrees)?;
-        let excluded = read_list(&extension.excluded_subtrees)?;
+        }
         if permitted.is_empty() && excluded.is_empty() && !has_unknown_kind {
             return Err("has empty name constraints".to_owned());
         }

@@ -19,6 +19,7 @@ pub(crate) mod revocation;
 mod search;
 mod signature;
 mod suites;
+mod syntax;
 pub(crate) mod trust;
 
 use std::io;

@@ -15,6 +15,7 @@ use super::names::Name;
 use super::policies::Policies;
 use super::purpose::Purpose;
 use super::refusal::Refusal;
+use super::syntax::is_well_formed;
 
 /// Alternative names, basic constraints, constraints on names, key usage, extended key usage, and the four about policies.
 const INTERPRETED_EXTENSIONS: [&str; 9] = [
@@ -90,6 +91,9 @@ impl<'a> Parsed<'a> {
 
     /// Returns whether Go understands all of the extension.
     fn read_extension(&mut self, oid: &str, extension: &X509Extension<'a>) -> Result<bool, String> {
+        if !is_well_formed(oid, extension.value) {
+            return Err(format!("has an invalid extension {oid}"));
+        }
         if !INTERPRETED_EXTENSIONS.contains(&oid) {
             return Ok(oid == DISTRIBUTION_POINTS);
         }
@@ -100,8 +104,8 @@ impl<'a> Parsed<'a> {
                 }
                 Ok(!self.names.is_empty())
             }
-            ParsedExtension::NameConstraints(extension) => {
-                let constraints = self.constraints.insert(Constraints::read(extension)?);
+            ParsedExtension::NameConstraints(_) => {
+                let constraints = self.constraints.insert(Constraints::read(extension.value)?);
                 Ok(!constraints.has_unknown_kind)
             }
             ParsedExtension::ParseError { .. } => Err(format!("has an invalid extension {oid}")),

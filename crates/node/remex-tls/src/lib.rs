@@ -42,6 +42,10 @@ pub use certificate::{Certificate, EXPIRY_WARNING_DAYS, Kind, Subject, days_unti
 pub use client::{ClientTls, explain_refusal};
 pub use files::Files;
 pub use foreign::ForeignRules;
+#[doc(hidden)]
+pub use foreign::address::Location;
+#[doc(hidden)]
+pub use foreign::exemptions::{Exemptions, Link, Mismatch};
 pub use join_token::JoinToken;
 pub use keepalive::set_keepalive;
 pub use loaded::Expiry;

@@ -10,6 +10,8 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 
 use crate::files::Chain;
+use crate::foreign::address::{self, Location};
+use crate::foreign::exemptions::{Exemptions, Mismatch};
 use crate::foreign::purpose::Purpose;
 use crate::foreign::revocation::{RevocationList, Serials};
 use crate::foreign::trust::ForeignTrust;
@@ -23,6 +25,9 @@ use crate::{
 /// Interval of the check whether the certificate of an open connection has expired.
 const EXPIRY_CHECK: Duration = Duration::from_secs(60);
 
+/// Longest delay of a connection by the names in a certificate. It exceeds the wait after which the resolver uses an earlier result.
+const LOOKUP_WAIT: Duration = Duration::from_millis(600);
+
 /// The certificate, the key and the trusted CAs of a node.
 pub struct NodeTls {
     files: Files,
@@ -32,6 +37,7 @@ pub struct NodeTls {
     /// The revocations against which the open connections were checked last. Held during a reload, so that older files never
     /// replace newer ones.
     reloading: Mutex<Arc<Serials>>,
+    exemptions: watch::Sender<Exemptions>,
 }
 
 impl fmt::Debug for NodeTls {
@@ -81,7 +87,14 @@ impl NodeTls {
             let file = list.path().display();
             tracing::warn!(%file, "file has several revocation lists; as in etcd, only the first counts");
         }
-        Ok(Arc::new(Self { files, rules, loaded, revocations, reloading: Mutex::default() }))
+        Ok(Arc::new(Self {
+            files,
+            rules,
+            loaded,
+            revocations,
+            reloading: Mutex::default(),
+            exemptions: watch::Sender::default(),
+        }))
     }
 
     /// Returns whether the files were read with [`NodeTls::load_foreign`].
@@ -123,6 +136,31 @@ impl NodeTls {
             checked.map_err(|error| error.context("nodes with the same list refuse this node"))?;
         }
         Ok(())
+    }
+
+    /// Returns the file of the revocation list if it is in PEM or of version 1, which etcd cannot read since 3.6.
+    #[doc(hidden)]
+    pub fn revocation_list_in_old_format(&self) -> Option<PathBuf> {
+        let list = self.revocations.as_ref()?;
+        list.has_old_format().then(|| list.path().to_owned())
+    }
+
+    /// Returns the exemptions from [`ForeignRules::checks_addresses`], or `None` if the port checks no addresses.
+    #[doc(hidden)]
+    pub fn exemptions(&self) -> Option<&watch::Sender<Exemptions>> {
+        let rules = self.rules.foreign()?;
+        (rules.checks_addresses && !rules.accepts_anyone).then_some(&self.exemptions)
+    }
+
+    /// Checks the certificate that another node gets if it sees this node at a location.
+    #[doc(hidden)]
+    pub async fn check_own_address(&self, location: Location<'_>) -> Result<(), Error> {
+        let loaded = self.current();
+        let purpose = if location.dialed.is_some() { Purpose::Server } else { Purpose::Client };
+        let (chain, file) = loaded.chains.select(purpose, &self.files, &self.rules);
+        // Only the time limit of the resolver applies.
+        let checked = address::check(&chain[0], location, Duration::MAX).await;
+        checked.map_err(|error| error.context(file.display()))
     }
 
     /// Returns the name of this node in its certificate. A shared or foreign certificate names no node.
@@ -341,6 +379,17 @@ impl Verified {
     /// Returns whether the node with this name may use the certificate. Every node may use a shared or foreign one.
     pub fn permits(&self, node: &str) -> bool {
         self.is_shared || self.subject.name == node
+    }
+
+    /// Checks that a foreign certificate is valid for the location of its node.
+    #[doc(hidden)]
+    pub async fn check_address(&self, location: Location<'_>) -> Result<(), Mismatch> {
+        let Some(first) = self.chain.first() else { return Ok(()) };
+        let checked = Box::pin(address::check(first, location, LOOKUP_WAIT)).await;
+        checked.map_err(|error| Mismatch {
+            owner: self.subject.name.escape_default().to_string(),
+            reason: error.to_string(),
+        })
     }
 
     /// Returns once the certificate has expired or is revoked, or its CA is no longer trusted. The caller then closes the

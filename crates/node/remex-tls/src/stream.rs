@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::io::{self, IoSlice, Write};
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -70,6 +71,15 @@ impl Stream {
         match &self.0 {
             Transport::Plain(_) => None,
             Transport::Tls(stream) => stream.get_ref().1.peer_certificates(),
+        }
+    }
+
+    /// Returns the address of the other end.
+    #[doc(hidden)]
+    pub fn remote_address(&self) -> io::Result<SocketAddr> {
+        match &self.0 {
+            Transport::Plain(socket) => socket.peer_addr(),
+            Transport::Tls(stream) => stream.get_ref().0.peer_addr(),
         }
     }
 

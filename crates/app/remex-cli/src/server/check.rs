@@ -3,6 +3,8 @@
 use std::net::SocketAddr;
 use std::path::Path;
 
+use remex::offline::addresses::{find_own_mismatch, list_known_mismatches};
+use remex::offline::last_membership;
 use remex::{Config, Node, Security};
 use remex_input::hint::NodeOption::{self, Listen, PeerListen};
 use remex_input::lookup;
@@ -11,7 +13,7 @@ use rustix::fs::{Access, access};
 use rustix::io::Errno;
 use rustix::process::{Pid, test_kill_process};
 
-use super::etcd::{EtcdSettings, force, member, sockets};
+use super::etcd::{EtcdSettings, describe_old_lists, force, member, sockets};
 use super::settings::{Layers, Server, with_placeholders};
 use super::writable::check_writable;
 use super::{bind, foreign_files, not_opened, secure};
@@ -22,10 +24,14 @@ use crate::terminal::exit::{Exit, Failure};
 pub(crate) struct Findings {
     /// Each of them stops the start.
     pub(crate) problems: Vec<Failure>,
+    /// The node starts despite them.
+    pub(crate) notes: Vec<String>,
     /// What the start would do with the data directory.
     pub(crate) data: Vec<String>,
     /// Whether the data of etcd is now prepared for the swap.
     pub(crate) is_prepared: bool,
+    /// How the node would authenticate other nodes, if its files are usable.
+    security: Security,
 }
 
 /// Checks the settings of a node, and logs the warnings that it would log.
@@ -47,7 +53,7 @@ pub(crate) fn run(
             let directories =
                 foreign_files::check_server(&server, layers, adoption.map(|(it, _)| it));
             let can_describe = directories.is_ok();
-            findings.problems = problems(&server, adoption.map(|(it, _)| it), directories);
+            find_problems(&server, adoption.map(|(it, _)| it), directories, &mut findings);
             if let Some(etcd) = &server.etcd
                 && can_describe
                 && let Err(failure) = describe_data(adoption, etcd, &server.node, &mut findings)
@@ -60,11 +66,12 @@ pub(crate) fn run(
     findings
 }
 
-fn problems(
+fn find_problems(
     server: &Server,
     adoption: Option<&Adoption>,
     directories: Result<(), Failure>,
-) -> Vec<Failure> {
+    findings: &mut Findings,
+) {
     let mut node = server.node.clone();
     let folders = [&node.log_dir, &node.engine_dir, &node.snapshot_dir].into_iter().flatten();
     let mut results: Vec<_> =
@@ -84,12 +91,19 @@ fn problems(
         node = adoption.first_config(&node);
     }
     results.push(secure::inspect(server).and_then(|security| {
-        security.filter(|_| has_folders).map_or(Ok(()), |it| check_node(server, &node, it))
+        security
+            .filter(|_| has_folders)
+            .map_or(Ok(()), |it| check_node(server, &node, it, findings))
     }));
-    results.into_iter().filter_map(Result::err).collect()
+    findings.problems.extend(results.into_iter().filter_map(Result::err));
 }
 
-fn check_node(server: &Server, node: &Config, security: Security) -> Result<(), Failure> {
+fn check_node(
+    server: &Server,
+    node: &Config,
+    security: Security,
+    findings: &mut Findings,
+) -> Result<(), Failure> {
     let mut config = Config { security, ..node.clone() };
     let mut options = server.security.options.clone();
     if let Some(etcd) = &server.etcd {
@@ -107,6 +121,8 @@ fn check_node(server: &Server, node: &Config, security: Security) -> Result<(), 
             return Err(Failure::usage(lockouts.join("; ")));
         }
         config.data_dir.clone_from(&node.data_dir);
+        findings.notes.extend(describe_old_lists(&config, &options));
+        findings.security = config.security.clone();
     }
     secure::list_addresses(server, &config, &mut options);
     secure::warn_if_open(server, &config, &options);
@@ -119,6 +135,11 @@ fn describe_data(
     node: &Config,
     findings: &mut Findings,
 ) -> Result<(), Failure> {
+    let node = &Config { security: findings.security.clone(), ..node.clone() };
+    // Before the swap, only the rehearsal knows the members.
+    if adoption.is_none_or(|(it, _)| it.is_complete) {
+        check_addresses(node, findings)?;
+    }
     let directory = node.data_dir.display();
     let before = member::replaced_name(node)?;
     findings.data = match (adoption, remex::offline::node_name(&node.data_dir)) {
@@ -140,6 +161,29 @@ fn describe_data(
     let renaming =
         before.map(|before| format!("the start renames {before} to {}", node.node_name()));
     findings.data.extend(renaming);
+    Ok(())
+}
+
+/// Names the members whose certificates are for another address. That is a problem only for a node that has yet to join.
+fn check_addresses(config: &Config, findings: &mut Findings) -> Result<(), Failure> {
+    let mut own = config.peer_advertise.clone().unwrap_or_default();
+    let mut others = config.join.clone();
+    let stored = last_membership(&config.data_dir);
+    if let Some((member, membership)) = &stored {
+        own.clone_from(&member.peer_address);
+        others = membership.members().map(|(it, _)| it.peer_address.clone()).collect();
+    }
+    others.retain(|address| *address != own);
+    let mismatch = find_own_mismatch(config, &own, &others).map_err(|error| {
+        Failure::new(Exit::Failure, format!("cannot check the peer certificate: {error}"))
+            .remedy("raise the limit of open files, and try again")
+    })?;
+    if stored.is_none() && !others.is_empty() {
+        findings.problems.extend(mismatch.map(Failure::usage));
+    } else {
+        findings.notes.extend(mismatch);
+    }
+    findings.notes.extend(list_known_mismatches(config).map_err(not_opened)?);
     Ok(())
 }
 

@@ -263,6 +263,9 @@ async fn open(
         for lockout in etcd.configure(&mut config, &mut security)? {
             tracing::warn!(target: LOG_TARGET, "{lockout}");
         }
+        for remark in super::etcd::describe_old_lists(&config, &security) {
+            tracing::warn!(target: LOG_TARGET, "{remark}");
+        }
         if etcd.forces_new_cluster {
             force::remove_other_members(&config).await?;
         }

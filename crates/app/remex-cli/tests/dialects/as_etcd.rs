@@ -44,7 +44,8 @@ pub(super) fn gateway(address: SocketAddr, action: &str, body: &Value) -> Value 
     send(address, "POST", &path, &body.to_string()).json().unwrap()
 }
 
-/// Writes a CA, and returns a function that writes certificates like those of kubeadm.
+/// Writes a CA, and returns a function that writes certificates like those of kubeadm. They are for 127.0.0.1, unless the
+/// common name is another IP address.
 pub(super) fn authority(directory: &Path, name: &str) -> impl Fn(&str, &str) + use<> {
     let directory = directory.to_owned();
     let write = move |file: String, label: &str, der: &[u8]| {
@@ -53,7 +54,8 @@ pub(super) fn authority(directory: &Path, name: &str) -> impl Fn(&str, &str) + u
         fs::write(directory.join(file), text).unwrap();
     };
     let parameters = |name: &str| {
-        let mut parameters = CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
+        let address = name.parse().unwrap_or(std::net::Ipv4Addr::LOCALHOST);
+        let mut parameters = CertificateParams::new([address.to_string()]).unwrap();
         parameters.distinguished_name.push(DnType::CommonName, name);
         parameters
     };

@@ -7,6 +7,7 @@ use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 
+use base64::Engine;
 use rcgen::{CertificateParams, Issuer, KeyPair};
 use remex_testkit::wait;
 use remex_tls::ClientTls;
@@ -26,7 +27,7 @@ fn words(line: &str) -> Vec<&str> {
     ["as", "etcd"].into_iter().chain(line.split_whitespace()).collect()
 }
 
-fn check(sandbox: &Sandbox, line: &str) -> Value {
+pub(super) fn check(sandbox: &Sandbox, line: &str) -> Value {
     let ended = sandbox.run(&words(&format!("--check --output json {line}")));
     let report: Value = serde_json::from_str(&ended.stdout).unwrap();
     assert_eq!(ended.code, Some(if report["valid"] == true { 0 } else { 8 }), "{ended:?}");
@@ -108,6 +109,14 @@ fn revocation_list_counts_without_a_restart_and_check_names_a_missing_one() {
         revoke(path, revoked);
         assert!(!is_admitted(revoked) && is_admitted(other), "{revoked}");
     }
+    let has_note = || check(sandbox, &line)["notes"].to_string().contains("-outform DER");
+    assert!(!has_note());
+    let text =
+        base64::engine::general_purpose::STANDARD.encode(fs::read(path.join("list")).unwrap());
+    let pem = format!("-----BEGIN X509 CRL-----\n{text}\n-----END X509 CRL-----\n");
+    fs::write(path.join("list"), pem).unwrap();
+    assert!(has_note());
+    assert!(is_admitted("ada") && !is_admitted("bob"));
 }
 
 /// Writes the file `list` in DER. Like etcd, the node does not check who has signed it.

@@ -14,6 +14,7 @@ mod adopt_prepared;
 mod advice;
 mod as_commands;
 mod as_etcd;
+mod as_etcd_addresses;
 mod as_etcd_configuration;
 mod as_etcd_runbooks;
 mod as_hraftd;

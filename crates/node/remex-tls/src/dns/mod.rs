@@ -18,8 +18,15 @@ use std::sync::{Arc, LazyLock};
 
 use self::resolver::Resolver;
 
-static SYSTEM: LazyLock<Resolver> =
+static SYSTEM: LazyLock<Resolver<SocketAddr>> =
     LazyLock::new(|| Resolver::new(Arc::new(|host| Ok((host, 0).to_socket_addrs()?.collect()))));
+
+static REVERSE: LazyLock<Resolver<String>> = LazyLock::new(|| {
+    Resolver::new(Arc::new(|ip| {
+        let ip = ip.parse().map_err(io::Error::other)?;
+        Ok(vec![dns_lookup::lookup_addr(&ip)?])
+    }))
+});
 
 /// Why a host name has no address.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -93,6 +100,12 @@ pub async fn resolve(address: &str) -> Result<Vec<SocketAddr>, LookupError> {
         Target::Ip(address) => Ok(vec![address]),
         Target::Name { host, port } => Ok(with_port(SYSTEM.resolve(host).await?, port)),
     }
+}
+
+/// Returns the host name of an IP address. The resolver of the system reports only one.
+pub(crate) async fn find_name(ip: IpAddr) -> Result<String, LookupError> {
+    let mut names = REVERSE.resolve(&ip.to_string()).await?;
+    Ok(names.pop().unwrap_or_default())
 }
 
 /// Like [`resolve`], for reading the settings before a runtime exists. Settings with the same host share one lookup.

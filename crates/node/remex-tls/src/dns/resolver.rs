@@ -1,7 +1,6 @@
 //! The running lookups and the last addresses of all hosts.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use std::{io, thread};
@@ -23,12 +22,11 @@ const RECENT: Duration = Duration::from_secs(30);
 /// Maximum number of remembered hosts, and so of threads.
 const HOSTS_MAX: usize = 256;
 
-type Lookup = dyn Fn(&str) -> io::Result<Vec<SocketAddr>> + Send + Sync;
+type Lookup<T> = dyn Fn(&str) -> io::Result<Vec<T>> + Send + Sync;
 
-#[derive(Default)]
-pub(super) struct Host {
+pub(super) struct Host<T> {
     /// The result of the last successful lookup.
-    addresses: Vec<SocketAddr>,
+    addresses: Vec<T>,
     running_since: Option<Instant>,
     ended_at: Option<Instant>,
     /// Whether the last lookup was [`SLOW`].
@@ -37,7 +35,19 @@ pub(super) struct Host {
     error: Option<LookupError>,
 }
 
-impl Host {
+impl<T> Default for Host<T> {
+    fn default() -> Self {
+        Self {
+            addresses: Vec::new(),
+            running_since: None,
+            ended_at: None,
+            was_slow: false,
+            error: None,
+        }
+    }
+}
+
+impl<T: Clone> Host<T> {
     fn has_ended_within(&self, age: Duration) -> bool {
         self.ended_at.is_some_and(|at| at.elapsed() < age)
     }
@@ -56,14 +66,14 @@ impl Host {
         limit.saturating_sub(since.elapsed())
     }
 
-    fn result(&self, name: &str) -> Result<Vec<SocketAddr>, LookupError> {
+    fn result(&self, name: &str) -> Result<Vec<T>, LookupError> {
         if self.addresses.is_empty() {
             return Err(self.error.clone().unwrap_or_else(|| LookupError::pending(name)));
         }
         Ok(self.addresses.clone())
     }
 
-    fn finish(&mut self, name: &str, found: io::Result<Vec<SocketAddr>>) {
+    fn finish(&mut self, name: &str, found: io::Result<Vec<T>>) {
         let took = self.running_since.take().map_or(Duration::ZERO, |since| since.elapsed());
         self.ended_at = Some(Instant::now());
         self.was_slow = took >= SLOW;
@@ -82,17 +92,18 @@ impl Host {
     }
 }
 
-pub(super) struct Resolver {
-    lookup: Arc<Lookup>,
-    hosts: Mutex<BTreeMap<String, watch::Sender<Host>>>,
+/// `T` is the form of an address: a socket address, or a host name for reverse lookups.
+pub(super) struct Resolver<T> {
+    lookup: Arc<Lookup<T>>,
+    hosts: Mutex<BTreeMap<String, watch::Sender<Host<T>>>>,
 }
 
-impl Resolver {
-    pub(super) fn new(lookup: Arc<Lookup>) -> Self {
+impl<T: Clone + Send + Sync + 'static> Resolver<T> {
+    pub(super) fn new(lookup: Arc<Lookup<T>>) -> Self {
         Self { lookup, hosts: Mutex::default() }
     }
 
-    pub(super) async fn resolve(&self, name: &str) -> Result<Vec<SocketAddr>, LookupError> {
+    pub(super) async fn resolve(&self, name: &str) -> Result<Vec<T>, LookupError> {
         let mut host = self.refresh(name)?;
         let wait = host.borrow_and_update().remaining_wait();
         if !wait.is_zero() {
@@ -102,7 +113,7 @@ impl Resolver {
         host.borrow().result(name)
     }
 
-    pub(super) fn resolve_blocking(&self, name: &str) -> Result<Vec<SocketAddr>, LookupError> {
+    pub(super) fn resolve_blocking(&self, name: &str) -> Result<Vec<T>, LookupError> {
         let host = self.refresh(name)?;
         while !host.borrow().remaining_wait().is_zero() {
             thread::sleep(Duration::from_millis(1));
@@ -121,7 +132,7 @@ impl Resolver {
     }
 
     /// Starts a lookup, unless one is running or has just succeeded.
-    pub(super) fn refresh(&self, name: &str) -> Result<watch::Receiver<Host>, LookupError> {
+    pub(super) fn refresh(&self, name: &str) -> Result<watch::Receiver<Host<T>>, LookupError> {
         let mut hosts = self.lock_hosts();
         if hosts.len() >= HOSTS_MAX && !hosts.contains_key(name) {
             let idle = hosts.iter().filter(|(_, host)| host.borrow().running_since.is_none());
@@ -148,7 +159,7 @@ impl Resolver {
         Ok(host.subscribe())
     }
 
-    fn spawn_lookup(&self, name: String, host: watch::Sender<Host>) -> io::Result<()> {
+    fn spawn_lookup(&self, name: String, host: watch::Sender<Host<T>>) -> io::Result<()> {
         let lookup = Arc::clone(&self.lookup);
         let work = move || {
             let found = lookup(&name);
@@ -157,13 +168,14 @@ impl Resolver {
         thread::Builder::new().name("remex-dns".to_owned()).spawn(work).map(drop)
     }
 
-    fn lock_hosts(&self) -> MutexGuard<'_, BTreeMap<String, watch::Sender<Host>>> {
+    fn lock_hosts(&self) -> MutexGuard<'_, BTreeMap<String, watch::Sender<Host<T>>>> {
         self.hosts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::net::SocketAddr;
     use std::sync::mpsc;
 
     use futures_util::FutureExt;
@@ -171,7 +183,7 @@ mod tests {
     use super::*;
 
     /// Returns a resolver whose lookups wait for the responses in a channel.
-    fn scripted() -> (Resolver, mpsc::Sender<io::Result<Vec<SocketAddr>>>) {
+    fn scripted() -> (Resolver<SocketAddr>, mpsc::Sender<io::Result<Vec<SocketAddr>>>) {
         let (sender, responses) = mpsc::channel();
         let responses = Mutex::new(responses);
         let lookup = move |_: &str| responses.lock().unwrap().recv().map_err(io::Error::other)?;
@@ -182,7 +194,7 @@ mod tests {
         vec![([127, 0, 0, last], 0).into()]
     }
 
-    async fn wait_for_end(resolver: &Resolver) {
+    async fn wait_for_end(resolver: &Resolver<SocketAddr>) {
         let mut host = resolver.lock_hosts()["n1"].subscribe();
         host.wait_for(|host| host.running_since.is_none()).await.unwrap();
     }

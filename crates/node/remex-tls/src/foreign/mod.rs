@@ -8,7 +8,9 @@
 //! [`trust`] connects the rules to the library. [`parsed`] has those for one certificate, and [`search`] those for a chain.
 //! The table `tests/chains.txt` has a case for each rule.
 
+pub(crate) mod address;
 mod constraints;
+pub(crate) mod exemptions;
 pub(crate) mod files;
 mod names;
 mod parsed;
@@ -53,6 +55,8 @@ pub struct ForeignRules {
     pub revocation_list: Option<PathBuf>,
     /// The certificate and the key with which this node connects to other nodes, instead of those of the port.
     pub client_identity: Option<(PathBuf, PathBuf)>,
+    /// Whether the certificate of another node must be valid for the address of that node, as in etcd.
+    pub checks_addresses: bool,
 }
 
 impl ForeignRules {

@@ -12,6 +12,7 @@ use std::time::{Duration, SystemTime};
 use remex_input::text;
 use rustls::pki_types::CertificateDer;
 use x509_parser::num_bigint::{BigInt, BigUint};
+use x509_parser::x509::X509Version;
 
 use super::refusal::Refusal;
 use crate::certificate::parse_x509;
@@ -37,7 +38,10 @@ pub(crate) struct RevocationList {
 }
 
 #[derive(Default, PartialEq, Eq)]
-pub(crate) struct Serials(BTreeSet<BigUint>);
+pub(crate) struct Serials {
+    revoked: BTreeSet<BigUint>,
+    has_old_format: bool,
+}
 
 #[derive(PartialEq, Eq)]
 struct Version {
@@ -100,7 +104,7 @@ impl RevocationList {
         for der in chain {
             let certificate = parse_x509(der)?;
             let serial = read_serial(certificate.raw_serial());
-            if serials.0.contains(&serial) {
+            if serials.revoked.contains(&serial) {
                 return Err(Error::new(format!(
                     "the certificate of {} is revoked: {} has its serial number {serial:X}",
                     certificate.subject(),
@@ -116,6 +120,10 @@ impl RevocationList {
         let bytes = text::read_bytes(&self.path, LIST_BYTES_MAX).unwrap_or_default();
         let text = String::from_utf8_lossy(&bytes);
         pem::blocks(&text).filter(|block| block.label == PEM_LABEL).count() > 1
+    }
+
+    pub(crate) fn has_old_format(&self) -> bool {
+        self.serials().has_old_format
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -150,7 +158,8 @@ fn parse(bytes: &[u8]) -> Result<Serials, &'static str> {
     let invalid = "it is incomplete, or neither DER nor PEM that begins with the line BEGIN X509 \
         CRL; check it with `openssl crl -in FILE`, and use the output";
     let decoded;
-    let der = if bytes.starts_with(format!("-----BEGIN {PEM_LABEL}").as_bytes()) {
+    let is_pem = bytes.starts_with(format!("-----BEGIN {PEM_LABEL}").as_bytes());
+    let der = if is_pem {
         let text = String::from_utf8_lossy(bytes);
         decoded = pem::blocks(&text).next().and_then(|block| block.der).ok_or(invalid)?;
         &decoded
@@ -158,7 +167,9 @@ fn parse(bytes: &[u8]) -> Result<Serials, &'static str> {
         bytes
     };
     let Ok(([], list)) = x509_parser::parse_x509_crl(der) else { return Err(invalid) };
-    Ok(Serials(list.iter_revoked_certificates().map(|it| read_serial(it.raw_serial())).collect()))
+    let revoked = list.iter_revoked_certificates().map(|it| read_serial(it.raw_serial()));
+    let has_old_format = is_pem || list.version() != Some(X509Version::V2);
+    Ok(Serials { revoked: revoked.collect(), has_old_format })
 }
 
 /// etcd ignores the sign of a serial number.

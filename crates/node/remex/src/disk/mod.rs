@@ -9,6 +9,7 @@ pub(crate) mod access;
 pub(crate) mod applied_file;
 pub(crate) mod contents;
 pub(crate) mod data_directory;
+pub(crate) mod exemptions;
 pub(crate) mod file_ops;
 pub(crate) mod first_peer;
 mod folder_lock;

@@ -5,6 +5,7 @@ use std::ffi::OsStr;
 use remex_input::lookup::LOST_AND_FOUND;
 
 use crate::disk::data_directory::{DEFAULTS, RESTORED};
+use crate::disk::exemptions::EXEMPTIONS;
 use crate::disk::first_peer::FIRST_PEER;
 use crate::disk::incidents::INCIDENTS;
 use crate::disk::protections::PROTECTIONS;
@@ -20,7 +21,7 @@ pub(crate) const RECOVERING: &str = "identity.recovering";
 pub(crate) const FIRST_STATE: &str = "adopted-state";
 
 /// All names that a version of Remex has created in a data directory. Each name can also end with `.new` or `.rebuilt`.
-const OWN: [&str; 26] = [
+const OWN: [&str; 27] = [
     "lock",
     "identity",
     RECOVERING,
@@ -39,6 +40,7 @@ const OWN: [&str; 26] = [
     "applied",
     INCIDENTS,
     PROTECTIONS,
+    EXEMPTIONS,
     "log",
     "engine",
     "snapshots",

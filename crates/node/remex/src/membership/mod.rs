@@ -19,6 +19,7 @@ mod certificates;
 pub(crate) mod changes;
 mod conflict;
 pub(crate) mod errors;
+pub(crate) mod exemptions;
 pub(crate) mod former_cluster;
 pub(crate) mod identity;
 mod joining;

@@ -13,6 +13,7 @@ use remex_model::{ClusterView, Context, MemberView};
 use remex_tls::{EXPIRY_WARNING_DAYS, Files, NodeTls, Subject, days_until};
 
 use super::checks::{Check, critical_if, wait_command};
+use crate::peers::protocol::address::REMEDY;
 use crate::requests::context::NodeContext;
 
 /// Log filters of users contain this name, so it does not follow the module.
@@ -26,8 +27,39 @@ const ATTEMPT: Duration = Duration::from_secs(1);
 
 pub(super) fn findings(node: &NodeContext, own: &MemberView, view: &ClusterView) -> Vec<Finding> {
     let all_tls = node.config.security.tls.iter().chain(node.security_options.client_port.tls());
-    let expiring = all_tls.flat_map(|tls| [expiring_ca(tls), expiring_node(tls, own)]);
-    expiring.chain([without_tls(node, own, view), without_users(node)]).flatten().collect()
+    let files = all_tls
+        .flat_map(|tls| [expiring_ca(tls), expiring_node(tls, own), list_in_old_format(tls, own)]);
+    let addresses = view.members.iter().map(|member| other_address(node, member));
+    let exposure = [without_tls(node, own, view), without_users(node)];
+    files.chain(addresses).chain(exposure).flatten().collect()
+}
+
+fn other_address(node: &NodeContext, member: &MemberView) -> Option<Finding> {
+    let exemptions = node.config.security.exemptions()?.borrow();
+    let (_, reason) = exemptions.in_use().find(|(link, _)| link.id == member.id.get())?;
+    let name = &member.name;
+    Some(Check::Certificates.finding(
+        "certificate_address",
+        Some(name),
+        format!("The peer certificate of {name} is for another address"),
+        format!(
+            "{name} stays a member, but could not join again, and etcd would refuse it: {reason}. \
+             To correct this, {REMEDY}. Restart {name}, and wait until it is ready:"
+        ),
+        wait_command(member),
+    ))
+}
+
+fn list_in_old_format(tls: &NodeTls, own: &MemberView) -> Option<Finding> {
+    let file = quoted_path(&tls.revocation_list_in_old_format()?);
+    Some(Check::Certificates.finding(
+        "revocation_list_format",
+        Some(&own.name),
+        format!("A revocation list of {} is in PEM or of version 1", own.name),
+        "After a return to etcd 3.6 or later, the port would refuse every certificate. Issue the list \
+         with a CRL number, which makes it version 2, and convert it to DER:",
+        format!("openssl crl -in {file} -outform DER -out {file}"),
+    ))
 }
 
 /// Returns how a certificate expires, and whether that is critical. Returns `None` if it is valid for long enough.

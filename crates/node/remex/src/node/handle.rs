@@ -22,6 +22,7 @@ use crate::disk::placement;
 use crate::disk::protections::Protections;
 use crate::disk::replica_storage::SnapshotDir;
 use crate::membership::changes::maintenance;
+use crate::membership::exemptions;
 use crate::membership::former_cluster::{are_peers_likely, wait_for_former_peers};
 use crate::membership::listener;
 use crate::membership::local::LocalNode;
@@ -136,6 +137,7 @@ impl Node {
         let is_single = identity.phase == Phase::Fresh && config.join.is_empty() && !config.wait;
         let advertised = config.peer_advertise.clone().unwrap_or_else(|| peer_address.to_string());
         let local = LocalNode::new(Arc::clone(&directory), identity, advertised, &config);
+        exemptions::load(&local)?;
         let node_context = Arc::new(new_context(config, options, space, directory, local)?);
         let slot = Arc::new(GenerationSlot::default());
         let (peer_port, transferred) = PeerPort::new();
@@ -153,6 +155,7 @@ impl Node {
         let admin = Arc::new(NodeAdmin::new(Arc::clone(&node_context)));
         spawn_services(&admin, &mut tasks);
         tasks.spawn(listening);
+        tasks.spawn(exemptions::store_changes(Arc::clone(&node_context.local)));
         tasks.spawn(Arc::clone(&node_context.membership.conflicts).watch());
         let node =
             Self { node_context, admin, slot, peer_port, peer_address, tasks, closed: false };

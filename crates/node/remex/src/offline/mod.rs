@@ -5,6 +5,8 @@
 //! first and writes it last, so a node never starts with incomplete data.
 
 #[doc(hidden)]
+pub mod addresses;
+#[doc(hidden)]
 pub mod adoption;
 mod backup;
 mod contact;

@@ -21,6 +21,7 @@ use tokio::time::sleep;
 
 use super::subject::with_host_name;
 use crate::terminal::exit::Failure;
+use crate::terminal::shell::quoted;
 
 /// Pause between two checks whether the node is ready, and after a connection could not be accepted.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -189,4 +190,20 @@ pub(super) async fn log_ready(admin: Arc<dyn Admin>, url: String) {
 /// Logs the text from which Bitnami's image concludes that it must add this member again.
 pub(super) fn log_removal() {
     tracing::warn!("the member has been permanently removed from the cluster");
+}
+
+/// Describes the revocation lists that would break the way back to etcd.
+pub(super) fn describe_old_lists(config: &Config, options: &SecurityOptions) -> Vec<String> {
+    let mut remarks = Vec::new();
+    for tls in config.security.tls.iter().chain(options.client_port.tls()) {
+        let Some(file) = tls.revocation_list_in_old_format() else { continue };
+        let file = quoted(&file.to_string_lossy());
+        remarks.push(format!(
+            "the revocation list {file} is in PEM or of version 1, so etcd 3.6 and later would \
+             refuse every certificate; to keep the way back, issue it with a CRL number, and run: \
+             openssl crl -in {file} -outform DER -out {file}"
+        ));
+    }
+    remarks.dedup();
+    remarks
 }

@@ -27,6 +27,7 @@ use self::strangers::Opened;
 use crate::membership::local::RunningReplica;
 use crate::membership::parts::MembershipParts;
 use crate::peers::cluster::{Cluster, Direction, Peer};
+use crate::peers::protocol::address::AddressCheck;
 use crate::peers::protocol::handshake::{
     Format, Handshake, HandshakeReply, Purpose, Refusal, RefusalCode,
 };
@@ -291,18 +292,21 @@ async fn accept_handshake(
             return refuse(&mut stream, Format::Fixed, refusal).await;
         }
     };
-    let checked = strangers::check_identity(&membership.local, &remote, certificate);
-    if let Err(refusal) = checked.and_then(|()| membership.local.handshake().check_version(&remote))
-    {
+    let address = AddressCheck::run(&membership.local.security, &stream, certificate, None).await?;
+    let checked = address
+        .admit(&remote)
+        .and_then(|()| strangers::check_identity(&membership.local, &remote, certificate))
+        .and_then(|()| membership.local.handshake().check_version(&remote));
+    if let Err(refusal) = checked {
         return refuse(&mut stream, format, refusal).await;
     }
     if remote.purpose == Purpose::Ask {
-        let handshake = membership.local.handshake();
+        let handshake = address.complete(membership.local.handshake());
         frame::write(&mut stream, |out| HandshakeReply::Accepted(handshake).encode(format, out))
             .await?;
         let payload = frame::read(&mut stream, &mut buffer, frame::HANDSHAKE_BYTES_MAX).await?;
         let request = PeerRequest::decode(payload).map_err(io::Error::other)?;
-        strangers::check_request(&request, &remote, certificate)?;
+        strangers::check_request(&request, &remote, certificate, &address)?;
         return Ok(Accepted::Request { stream, from: Box::new(remote), request });
     }
     membership.former_cluster.note_peer(&remote, certificate);
@@ -310,7 +314,7 @@ async fn accept_handshake(
         Ok(admitted) => admitted,
         Err(refusal) => return refuse(&mut stream, format, refusal).await,
     };
-    let local = replica.cluster.handshake();
+    let local = address.complete(replica.cluster.handshake());
     if remote.purpose == Purpose::Fetch {
         let Some(snapshot_server) = replica.snapshot_server.clone() else {
             let refusal = Refusal::new(RefusalCode::Other, format!("{local} has no snapshots"));

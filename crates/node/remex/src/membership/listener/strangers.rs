@@ -11,6 +11,7 @@ use tokio::net::TcpStream;
 
 use super::ListenerContext;
 use crate::membership::local::LocalNode;
+use crate::peers::protocol::address::AddressCheck;
 use crate::peers::protocol::authenticate::{self, Authenticated, check_name, denied, is_sender};
 use crate::peers::protocol::ca_request::CaRequest;
 use crate::peers::protocol::frame::{self, HANDSHAKE_BYTES_MAX};
@@ -97,10 +98,15 @@ pub(super) fn check_request(
     request: &PeerRequest,
     from: &Handshake,
     certificate: Option<&Verified>,
+    address: &AddressCheck<'_>,
 ) -> io::Result<()> {
     match request {
         PeerRequest::Join { member, .. } if certificate.is_some() && !is_sender(member, from) => {
             Err(io::Error::other(format!("{from} asked to join as another node")))
+        }
+        // An exemption keeps a member in the cluster, but adds none.
+        PeerRequest::Join { .. } | PeerRequest::Claim { .. } => {
+            address.require_match().map_err(io::Error::other)
         }
         PeerRequest::Ca(_) if certificate.is_none() => Err(denied()),
         _ => Ok(()),

@@ -76,6 +76,7 @@ fn handshake(cluster: ClusterId) -> Handshake {
         reads_reports: true,
         is_observable: true,
         expected_name: None,
+        exemptions: remex_tls::Exemptions::default(),
         has_two_lanes: true,
         front_end: remex_input::hint::FrontEnd::Serve,
     }

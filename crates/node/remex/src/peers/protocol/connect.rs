@@ -10,6 +10,7 @@ use remex_tls::{Stream, Verified, dns};
 use thiserror::Error;
 use tokio::net::TcpStream;
 
+use super::address::AddressCheck;
 use super::authenticate::{self, check_name};
 use super::frame;
 use super::handshake::{Format, Handshake, HandshakeReply, Refusal, RefusalCode};
@@ -81,7 +82,11 @@ pub(crate) async fn connect(
             if let Some(name) = expected {
                 check_name(certificate.as_ref(), name).map_err(ConnectError::Distrusted)?;
             }
+            let check =
+                AddressCheck::run(security, &stream, certificate.as_ref(), Some(address)).await?;
+            check.admit_unnamed().map_err(ConnectError::Distrusted)?;
             if let Some(connection) = exchange(stream, certificate, handshake, format).await? {
+                check.admit(&connection.remote).map_err(ConnectError::Distrusted)?;
                 return Ok(Some(connection));
             }
         }

@@ -25,6 +25,7 @@ use remex_model::{
     ClusterId, ClusterVersion, DecodeError, Decoder, Encoder, Index, Member, SupportedVersions,
     Term, VERSION,
 };
+use remex_tls::Exemptions;
 use thiserror::Error;
 
 use crate::config::commit::program_commit;
@@ -50,6 +51,9 @@ const HAS_TWO_LANES: u32 = 8;
 
 /// The extension whose data is [`Handshake::expected_name`].
 const EXPECTED_NAME: u32 = 6;
+
+/// The extension whose data is the text of [`Handshake::exemptions`].
+const EXEMPTIONS: u32 = 9;
 
 /// The format of a handshake, with its number in the encoding. The reply has the same format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -108,6 +112,8 @@ pub(crate) struct Handshake {
     pub(crate) front_end: FrontEnd,
     /// The name of the member that the connecting node expects at this address. Releases up to 0.5 do not send it.
     pub(crate) expected_name: Option<String>,
+    /// In a reply, the members that the node admits with a certificate for [another address](super::address).
+    pub(crate) exemptions: Exemptions,
 }
 
 impl fmt::Display for Handshake {
@@ -135,6 +141,7 @@ impl Handshake {
             reads_reports: true,
             is_observable: true,
             expected_name: None,
+            exemptions: Exemptions::default(),
             has_two_lanes: true,
             front_end: FrontEnd::of_process(),
         }
@@ -178,6 +185,7 @@ impl Handshake {
         encoder.bytes(self.version.as_bytes());
         if format == Format::Extensible {
             self.supports.encode(&mut encoder);
+            let exemptions = self.exemptions.to_string();
             let all = [
                 self.reads_reports.then_some((READS_REPORTS, "")),
                 self.is_observable.then_some((IS_OBSERVABLE, "")),
@@ -185,6 +193,7 @@ impl Handshake {
                 self.program_commit.as_deref().map(|commit| (PROGRAM_COMMIT, commit)),
                 (self.front_end != FrontEnd::Serve).then_some((FRONT_END, self.front_end.name())),
                 self.expected_name.as_deref().map(|name| (EXPECTED_NAME, name)),
+                (!exemptions.is_empty()).then_some((EXEMPTIONS, exemptions.as_str())),
             ];
             let extensions = all.into_iter().flatten();
             encoder.count(extensions.clone().count());
@@ -227,6 +236,7 @@ impl Handshake {
             reads_reports: false,
             is_observable: false,
             expected_name: None,
+            exemptions: Exemptions::default(),
             has_two_lanes: false,
             front_end: FrontEnd::Serve,
         };
@@ -241,6 +251,8 @@ impl Handshake {
                     handshake.program_commit = Some(decoder.text("commit")?);
                 } else if kind == EXPECTED_NAME {
                     handshake.expected_name = Some(decoder.text("expected name")?);
+                } else if kind == EXEMPTIONS {
+                    handshake.exemptions = Exemptions::parse(&decoder.text("exemptions")?);
                 } else if kind == FRONT_END {
                     handshake.front_end = FrontEnd::from_name(&decoder.text("front end")?);
                 } else {
@@ -420,6 +432,7 @@ mod tests {
             reads_reports: false,
             is_observable: false,
             expected_name: None,
+            exemptions: Exemptions::default(),
             has_two_lanes: false,
             front_end: FrontEnd::Serve,
         }

@@ -17,6 +17,7 @@
 //! Messages can be lost when a connection breaks. The consensus protocol sends important messages again. All
 //! messages have a maximum size, and all exchanges have a timeout.
 
+pub(crate) mod address;
 pub(crate) mod authenticate;
 pub(crate) mod ca_request;
 pub(crate) mod client;

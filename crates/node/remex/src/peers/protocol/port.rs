@@ -88,6 +88,7 @@ mod tests {
             reads_reports: true,
             is_observable: true,
             expected_name: None,
+            exemptions: remex_tls::Exemptions::default(),
             has_two_lanes: true,
             front_end: remex_input::hint::FrontEnd::Serve,
         };

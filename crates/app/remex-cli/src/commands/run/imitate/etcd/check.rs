@@ -103,6 +103,7 @@ impl Report {
         let findings = check::run(&layers, Some(etcd), adoption.as_ref().map(|it| (it, kind)));
         self.prepared = findings.is_prepared;
         self.data = findings.data;
+        self.notes.extend(findings.notes);
         let problems = findings.problems.iter();
         self.problems.extend(problems.map(|it| shown::redacted(&layers, &it.message)));
         Ok(())

@@ -98,7 +98,10 @@ fn read_section(
                 given.values.insert(CLIENT_NAMES, names);
             }
             Some(name) => _ = set(given, name, value, line)?,
-            // Remex never does this verification.
+            None if key == "skip-client-san-verification" && SECTIONS[side].starts_with("peer") => {
+                set(given, "peer-skip-client-san-verification", value, line)?;
+            }
+            // As in etcd, the addresses of clients are never verified.
             None if key == "skip-client-san-verification" => {}
             None => given.remarks.push(describe_ignored(&format!("{key} in {}", SECTIONS[side]))),
         }
@@ -245,6 +248,14 @@ mod tests {
         ] {
             assert_eq!(parse(text).unwrap().get(name), value, "{text}");
         }
+    }
+
+    #[test]
+    fn check_of_addresses_is_skipped_only_by_the_keys_for_peers() {
+        let skips = |text| parse(text).unwrap().is_on("peer-skip-client-san-verification");
+        assert!(skips("peer-transport-security: {skip-client-san-verification: true}"));
+        assert!(skips("experimental-peer-skip-client-san-verification: true"));
+        assert!(!skips("client-transport-security: {skip-client-san-verification: true}"));
     }
 
     #[test]

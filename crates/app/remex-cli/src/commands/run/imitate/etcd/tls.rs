@@ -93,6 +93,7 @@ pub(super) fn of(
     // With `--peer-auto-tls`, etcd ignores these files too.
     if verifies_peers {
         rules.client_identity = read_client_identity(given)?;
+        rules.checks_addresses = !given.is_on("peer-skip-client-san-verification");
     }
     Ok(Some(PortTls { identity, trusted, rules }))
 }

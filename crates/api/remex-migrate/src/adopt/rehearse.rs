@@ -16,6 +16,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use remex::Config;
+use remex::offline::addresses::find_own_mismatch;
 use remex::offline::adoption::{
     Conversion, DiskNeed, Founding, Origin, Unfinished, available_bytes,
 };
@@ -130,6 +131,23 @@ impl Run<'_> {
         Ok(lines)
     }
 
+    /// Fails if the other members would refuse the certificate of this one at the swap. The only member just gets a remark.
+    fn check_certificate(&self, origin: &Origin) -> Result<Option<String>, Failure> {
+        let mut own = "";
+        let mut others = Vec::new();
+        for (member, _) in &origin.members {
+            if member.id == origin.id {
+                own = &member.peer_address;
+            } else {
+                others.push(member.peer_address.clone());
+            }
+        }
+        match find_own_mismatch(&self.node, own, &others) {
+            Ok(Some(mismatch)) if !others.is_empty() => Err(self.adoption.refuse(mismatch)),
+            found => found.map_err(|error| self.adoption.not_converted(&error)),
+        }
+    }
+
     /// Converts in the unfinished data directory, and leaves the result there. Returns the lines of the report.
     fn prepare(&self) -> Result<Vec<String>, Failure> {
         self.check_user()?;
@@ -206,6 +224,7 @@ impl Run<'_> {
         }
         lines.extend(adoption.check_accounts(&etcd, self.accepts_account_loss)?);
         adoption.check_state(&etcd, &self.node)?;
+        lines.extend(self.check_certificate(&origin)?);
         Ok(Source { origin, etcd, lines })
     }
 

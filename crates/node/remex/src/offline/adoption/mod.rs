@@ -292,6 +292,9 @@ fn explain(error: &io::Error) -> String {
     match remex_tls::explain_peer_failure(error, "this node", "that node") {
         Some(reason) => reason,
         None if Refusal::is_authentication(error) => "its security settings differ".to_owned(),
+        None if matches!(error.get_ref(), Some(cause) if cause.is::<Refusal>()) => {
+            error.to_string()
+        }
         None => {
             tracing::debug!(%error, "a member has not sent its offer");
             "Remex does not respond there".to_owned()

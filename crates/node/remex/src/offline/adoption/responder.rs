@@ -20,6 +20,7 @@ use tokio::task::JoinSet;
 use super::Offer;
 use crate::Security;
 use crate::config::timeouts::PeerTimeouts;
+use crate::peers::protocol::address::AddressCheck;
 use crate::peers::protocol::authenticate::{self, Authenticated};
 use crate::peers::protocol::frame::{self, HANDSHAKE_BYTES_MAX};
 use crate::peers::protocol::handshake::{Handshake, HandshakeReply, Purpose, Refusal, RefusalCode};
@@ -80,10 +81,13 @@ impl Responder {
             frame::read(&mut socket, &mut BytesMut::new(), HANDSHAKE_BYTES_MAX).await?;
         let buffer = &mut BytesMut::new();
         let authenticated = authenticate::accept(socket, &first_frame, &self.security).await?;
+        let mut address = AddressCheck::default();
         let (encoded_handshake, mut stream) = match authenticated {
             // Without authentication, the handshake is the first frame.
             Authenticated::NotRequired(stream) => (first_frame, stream),
-            Authenticated::Node(mut stream, _) => {
+            Authenticated::Node(mut stream, certificate) => {
+                address =
+                    AddressCheck::run(&self.security, &stream, certificate.as_ref(), None).await?;
                 let next_frame = frame::read(&mut stream, buffer, HANDSHAKE_BYTES_MAX).await?;
                 (next_frame, stream)
             }
@@ -92,6 +96,11 @@ impl Responder {
         };
 
         let (remote, format) = Handshake::decode(encoded_handshake).map_err(io::Error::other)?;
+        if let Err(refusal) = address.require_match() {
+            let reply = HandshakeReply::Refused(refusal.clone());
+            frame::write(&mut stream, |out| reply.encode(format, out)).await?;
+            return Err(io::Error::other(refusal));
+        }
         // `Ask` is a connection for one request. A member that has finished its adoption also connects to replicate the log.
         if remote.purpose != Purpose::Ask {
             let refusal = HandshakeReply::Refused(Refusal::new(RefusalCode::Other, BUSY));

@@ -102,10 +102,11 @@ pub(super) fn find_lost_field(
     let settings = |version: &Version| {
         let mut json = version.json();
         let Some(metadata) = json.get_mut("metadata") else { return json };
-        // Controllers keep their state in finalizers, so these count only where the undo changes them.
+        // Controllers keep their state in finalizers and owners, so these count only where the undo changes them.
         let finalizers = replaced.map(|_| &metadata["finalizers"]);
+        let owners = replaced.map(|_| &metadata["ownerReferences"]);
         let annotations = &metadata["annotations"];
-        *metadata = json!({"labels": metadata["labels"], "annotations": annotations, "finalizers": finalizers});
+        *metadata = json!({"labels": metadata["labels"], "annotations": annotations, "finalizers": finalizers, "ownerReferences": owners});
         for path in BOOKKEEPING {
             if let Some(field) = path.iter().try_fold(&mut json, |value, step| value.get_mut(step))
             {
@@ -120,6 +121,11 @@ pub(super) fn find_lost_field(
 fn find_lost(replaced: &Value, wanted: &Value, stored: &Value) -> Option<String> {
     if wanted == replaced || wanted == stored {
         return None;
+    }
+    // An empty object can have a meaning of its own, such as a selector that matches everything.
+    let is_empty = |value: &Value| value.as_object().is_some_and(|members| members.is_empty());
+    if stored == replaced && is_empty(replaced) {
+        return Some(String::new());
     }
     if wanted.is_object() || (wanted.is_null() && replaced.is_object()) {
         let mut names = [wanted, replaced]

@@ -224,6 +224,10 @@ impl Planner<'_> {
     ) -> Result<(), Error> {
         let [new, old] = [Arc::clone(newer), Arc::clone(earlier)];
         let settings = compute(move || Settings::carry_over(&new, &old)).await?;
+        let is_wanted = self.is_named(&newer.id) || newer.role() == Role::Node;
+        if is_wanted && !settings.lost.is_empty() && settings.completed.is_none() {
+            self.leave_out_because(&newer.id, "its earlier settings cannot be copied");
+        }
         if !settings.lost.is_empty() {
             self.warnings.add(Warning::LostSettings(settings.lost), &newer.id);
         }

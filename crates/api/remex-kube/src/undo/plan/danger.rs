@@ -16,6 +16,13 @@ pub(super) const CLAIM_POLICY: &str = "persistentVolumeClaimRetentionPolicy";
 pub(super) const HOLDS_CLAIM: &str =
     "it could end the last Pod that keeps a terminating claim from being erased";
 
+/// The fields that limit how long finished Jobs stay.
+const JOB_RETENTION: [&str; 3] = [
+    "/spec/ttlSecondsAfterFinished",
+    "/spec/successfulJobsHistoryLimit",
+    "/spec/failedJobsHistoryLimit",
+];
+
 impl Planner<'_> {
     pub(super) async fn find_danger(
         &mut self,
@@ -82,6 +89,9 @@ impl Planner<'_> {
         if has_pods && self.holds_terminating_claim(&change.id).await? {
             return Ok(Some(HOLDS_CLAIM));
         }
+        if change.role() == Role::StatefulSet && !change.ends_object() {
+            return self.find_lower_autoscaler(change.version()).await;
+        }
         if change.role() != Role::Autoscaler || change.ends_object() {
             return Ok(None);
         }
@@ -93,10 +103,28 @@ impl Planner<'_> {
             let returns_too =
                 change.action() == Action::Restore && self.current.get_alive(id).await?.is_none();
             let Some(target) = self.afterward(id).await? else { continue };
-            let deletes_claims =
-                move || target.json()["spec"][CLAIM_POLICY]["whenScaled"] == "Delete";
-            if !returns_too && compute(deletes_claims).await? {
+            if !returns_too
+                && loses_claims_at(target, Arc::clone(change.version()), "minReplicas").await?
+            {
                 return Ok(Some("it could scale down a StatefulSet that then deletes claims"));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Finds an autoscaler that would take replicas and their claims from a StatefulSet as soon as that is written.
+    async fn find_lower_autoscaler(
+        &mut self,
+        set: &Arc<Version>,
+    ) -> Result<Option<&'static str>, Error> {
+        let resource = Resource::new("autoscaling", "horizontalpodautoscalers");
+        for current in self.current.all(resource, set.id.namespace.clone()).await? {
+            let Some(scaler) = self.afterward(&current.id).await? else { continue };
+            let is_target = scaler.references.iter().any(|it| it.target == set.id);
+            if is_target && loses_claims_at(Arc::clone(set), scaler, "maxReplicas").await? {
+                return Ok(Some(
+                    "its autoscaler would scale it down, and it would then delete claims",
+                ));
             }
         }
         Ok(None)
@@ -177,6 +205,21 @@ impl Planner<'_> {
     }
 }
 
+/// Returns whether a StatefulSet deletes claims if it shrinks to this bound of its autoscaler.
+async fn loses_claims_at(
+    set: Arc<Version>,
+    scaler: Arc<Version>,
+    bound: &'static str,
+) -> Result<bool, Error> {
+    compute(move || {
+        let spec = &set.json()["spec"];
+        let replicas = spec["replicas"].as_u64().unwrap_or(1);
+        let remaining = scaler.json()["spec"][bound].as_u64().unwrap_or(1);
+        spec[CLAIM_POLICY]["whenScaled"] == "Delete" && remaining < replicas
+    })
+    .await
+}
+
 /// Finds what an existing object would lose with other content. `is_requested` says whether the user has written its kind.
 fn find_loss(current: &Version, wanted: &Version, is_requested: bool) -> Option<&'static str> {
     for owner in &wanted.owners {
@@ -186,11 +229,15 @@ fn find_loss(current: &Version, wanted: &Version, is_requested: bool) -> Option<
             return Some("it would belong to a Job or a Pod, and be deleted when that ends");
         }
     }
-    let lifetime =
-        |job: &Version| job.json()["spec"]["ttlSecondsAfterFinished"].as_u64().unwrap_or(u64::MAX);
+    let is_lowered = |pointer: &&str| {
+        let limit = |version: &Version| {
+            version.json().pointer(pointer).and_then(Value::as_u64).unwrap_or(u64::MAX)
+        };
+        limit(wanted) < limit(current)
+    };
     match current.role() {
-        Role::Job if lifetime(wanted) < lifetime(current) => {
-            Some("it would expire sooner, with all that it owns")
+        Role::Job | Role::CronJob if JOB_RETENTION.iter().any(is_lowered) => {
+            Some("finished Jobs would be deleted sooner, with all that they own")
         }
         Role::Definition if !is_requested && narrows_schema(&current.json(), &wanted.json()) => {
             Some(

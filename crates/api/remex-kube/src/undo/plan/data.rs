@@ -74,17 +74,17 @@ impl Planner<'_> {
 
     /// The garbage collector deletes an object when its last owner is gone.
     async fn add_collected(&mut self) -> Result<(), Error> {
-        // Each object that disappears, with the row that is the cause.
-        let mut causes = BTreeMap::new();
-        for change in self.changes.values().filter(|change| change.ends_object()) {
-            causes.extend(
-                change.version().identity.clone().map(|identity| (identity, change.id.clone())),
-            );
-        }
-        if causes.is_empty() {
+        if !self.changes.values().any(Change::ends_object) {
             return Ok(());
         }
         let neighbors = self.neighbors().await?;
+        // Each object that disappears, with the row that is the cause.
+        let mut causes = BTreeMap::new();
+        for change in self.changes.values().filter(|change| change.ends_object()) {
+            let identity =
+                change.version().identity.as_ref().or(neighbors.passive_owners.get(&change.id));
+            causes.extend(identity.map(|identity| (identity.clone(), change.id.clone())));
+        }
         if !neighbors.denied.is_empty()
             && let Some(id) = causes.values().next()
         {
@@ -122,8 +122,9 @@ impl Planner<'_> {
         Ok(())
     }
 
-    /// Leaves out the deletion of a custom resource, which usually has dependents, if these cannot all be seen.
+    /// Leaves out the deletion of a likely owner if its dependents cannot all be seen.
     fn keep_owners_of_unseen(&mut self, neighbors: &Survey) {
+        let has_unread_kinds = !neighbors.denied.is_empty() || !neighbors.compacted.is_empty();
         let mut encrypted = Vec::from_iter(&neighbors.sketches);
         encrypted.retain(|it| {
             !it.is_readable && it.release.is_none() && !self.changes.contains_key(&it.id)
@@ -131,7 +132,7 @@ impl Planner<'_> {
         let deleted = self
             .changes
             .values()
-            .filter(|change| change.id.resource.is_custom() && change.ends_object());
+            .filter(|change| change.version().may_own_secrets() && change.ends_object());
         for owner in Vec::from_iter(deleted.filter_map(|change| change.current.clone())) {
             let mut newer = encrypted.iter().filter(|it| it.created > owner.record.create_revision);
             if let Some(object) = newer
@@ -141,7 +142,7 @@ impl Planner<'_> {
                     &owner.id,
                     format!("Kubernetes might delete the encrypted {} with it", object.id),
                 );
-            } else if !neighbors.denied.is_empty() || !neighbors.compacted.is_empty() {
+            } else if owner.id.resource.is_custom() && has_unread_kinds {
                 self.leave_out_because(
                     &owner.id,
                     "Kubernetes might delete objects with it that you cannot read",

@@ -9,8 +9,8 @@ use remex_model::{Consistency, Error, ErrorCode, KeyRange, Revision};
 use remex_ops::diff::{ChangedKey, Comparison, compare};
 
 use super::{Budget, Folder, Reader, Source, Stored};
-use crate::undo::facts::Role;
 use crate::undo::facts::uid::Identity;
+use crate::undo::facts::{Role, Version, sibling};
 use crate::{ObjectId, Release, Resource, Selection};
 
 /// Number of keys in one comparison.
@@ -36,6 +36,8 @@ pub(in crate::undo) struct Sketch {
 #[derive(Default)]
 pub(in crate::undo) struct Survey {
     pub(in crate::undo) sketches: Vec<Sketch>,
+    /// The Secrets and ConfigMaps that own an object. Only their dependents show their UIDs if they are encrypted.
+    pub(in crate::undo) passive_owners: BTreeMap<ObjectId, Identity>,
     /// The resources of which the caller may not read all objects.
     pub(in crate::undo) denied: BTreeSet<Resource>,
     /// The resources whose history is too short for the survey.
@@ -151,6 +153,7 @@ impl Survey {
                     * (REFERENCE_BYTES + version.id.namespace.as_ref().map_or(0, String::len));
                 self.budget.check_facts(&version, reference_bytes)?;
                 self.budget.count_bytes(SKETCH_BYTES + reference_bytes)?;
+                self.add_passive_owners(&version);
                 self.sketches.push(Sketch {
                     is_readable: version.is_readable(),
                     is_derived: version.is_derived(),
@@ -164,6 +167,18 @@ impl Survey {
             }
         }
         Ok(())
+    }
+
+    fn add_passive_owners(&mut self, dependent: &Version) {
+        for owner in &dependent.owners {
+            let plural = match owner.kind.as_str() {
+                "Secret" => "secrets",
+                "ConfigMap" => "configmaps",
+                _ => continue,
+            };
+            let id = ObjectId { name: owner.name.clone(), ..sibling(&dependent.id, plural) };
+            self.passive_owners.insert(id, owner.identity.clone());
+        }
     }
 
     /// Returns the objects that have one of these owners, directly or through other owners. An object is listed once

@@ -238,7 +238,7 @@ async fn change_after_which_a_controller_ends_a_claim_is_left_out() {
     store
         .put(
             DATABASE,
-            object("db", json!({"persistentVolumeClaimRetentionPolicy": {"whenScaled": "Delete"}})),
+            object("db", json!({"replicas": 2, "persistentVolumeClaimRetentionPolicy": {"whenScaled": "Delete"}})),
         )
         .await;
     let pod = json!({"spec": {"volumes": [{"persistentVolumeClaim": {"claimName": "data-db-0"}}]}});
@@ -248,6 +248,11 @@ async fn change_after_which_a_controller_ends_a_claim_is_left_out() {
         (WEB, json!({}), json!({"template": pod})),
         ("horizontalpodautoscalers/shop/db", scaler(1), scaler(2)),
         ("jobs/shop/a", json!({"ttlSecondsAfterFinished": 1}), json!({})),
+        (
+            "cronjobs/shop/a",
+            json!({"failedJobsHistoryLimit": 1}),
+            json!({"failedJobsHistoryLimit": 5}),
+        ),
     ] {
         store.put(path, object(path, earlier)).await;
         let plan =
@@ -301,6 +306,7 @@ async fn restored_autoscaler_or_job_gets_no_power_over_a_claim() {
     let store = Store::new().await;
     let mut set = database();
     set["spec"]["persistentVolumeClaimRetentionPolicy"] = json!({"whenScaled": "Delete"});
+    set["spec"]["replicas"] = 2.into();
     store.put(DATABASE, set).await;
     let scaler = "horizontalpodautoscalers/shop/db";
     let target = json!({"scaleTargetRef": {"kind": "StatefulSet", "name": "db"}});
@@ -342,4 +348,53 @@ async fn final_check_covers_a_restored_annotation_and_a_finished_job() {
     store.put(SECRET, with_metadata(restored, "annotations", json!({"role": "admin"}))).await;
     store.delete(&["jobs/shop/a"]).await;
     assert_eq!(plan.find_missing(&store.call).await.unwrap().len(), 2);
+}
+
+#[tokio::test]
+async fn stateful_set_that_deletes_claims_grows_only_with_its_autoscaler() {
+    let path = "horizontalpodautoscalers/shop/db";
+    let set = |replicas, policy| {
+        object(
+            "db",
+            json!({"replicas": replicas, "persistentVolumeClaimRetentionPolicy": {"whenScaled": policy}}),
+        )
+    };
+    let scaler = |min, max| {
+        let target = json!({"kind": "StatefulSet", "name": "db"});
+        object("scaler", json!({"minReplicas": min, "maxReplicas": max, "scaleTargetRef": target}))
+    };
+    for (min, rows) in [(3, 2), (2, 0)] {
+        let store = Store::new().await;
+        store.put(DATABASE, set(3, "Delete")).await;
+        let to = store.put(path, scaler(min, 5)).await;
+        store.put(path, scaler(1, 1)).await;
+        store.put(DATABASE, set(1, "Retain")).await;
+        assert_eq!(store.left_out_of(undo("sts", to)).await, "statefulset/db");
+        assert_eq!(undo("", to).plan(&store.call).await.unwrap().changes.len(), rows);
+    }
+}
+
+#[tokio::test]
+async fn encryption_hides_neither_an_owner_nor_a_dependent() {
+    let store = Store::new().await;
+    let workload = store.put(WEB, object("web", json!({}))).await;
+    let secret = store.put_bytes(SECRET, ENCRYPTED).await;
+    store.put(CLAIM, owned("claim", "v1", "Secret", "a")).await;
+    assert_eq!(store.left_out_of(entry(workload)).await, "deployment/web");
+    assert_eq!(store.left_out_of(entry(secret)).await, "secret/a");
+}
+
+#[tokio::test]
+async fn final_check_sees_an_empty_selector_and_an_owner_return() {
+    for mistake in
+        [object("a", json!({"selector": {}})), owned("a", "apps/v1", "Deployment", "web")]
+    {
+        let store = Store::new().await;
+        store.put(WEB, object("web", json!({}))).await;
+        store.put(SECRET, object("a", json!({}))).await;
+        let plan = entry(store.put(SECRET, mistake.clone()).await).plan(&store.call).await.unwrap();
+        store.apply(&plan).await.unwrap();
+        store.put(SECRET, mistake).await;
+        assert_eq!(plan.find_missing(&store.call).await.unwrap().len(), 1);
+    }
 }

@@ -14,6 +14,7 @@
 //! | module | task |
 //! |---|---|
 //! | `swap` | the first start after etcd has stopped: agrees with the other members, and creates `remex/` |
+//! | `agreement` | decides which member creates the cluster |
 //! | `rehearse` | `--check` and `--prepare`: the same conversion, while etcd may still run |
 //! | `convert`, `tables` | convert the keys, and the leases and accounts, for both |
 //! | `compare` | reads the result of a rehearsal back |
@@ -21,6 +22,7 @@
 //!
 //! Invariant: the content of `member/` never changes, so the operator can go back to etcd.
 
+mod agreement;
 mod compare;
 mod convert;
 mod outdated;

@@ -17,16 +17,14 @@ use std::time::{Duration, Instant};
 
 use remex::Config;
 use remex::offline::addresses::find_own_mismatch;
-use remex::offline::adoption::{
-    Conversion, DiskNeed, Founding, Origin, Unfinished, available_bytes,
-};
+use remex::offline::adoption::{Conversion, DiskNeed, Origin, Unfinished, available_bytes};
 use remex_input::size;
 use remex_input::text::counted;
 use remex_model::{MemberRole, Revision};
 
 use super::convert::Converter;
 use super::progress::Progress;
-use super::{Adoption, DATABASE, FOLDER, Found, compare};
+use super::{Adoption, DATABASE, FOLDER, Found, agreement, compare};
 use crate::Failure;
 use crate::import::{EtcdMember, EtcdSnapshot};
 
@@ -291,7 +289,7 @@ impl Run<'_> {
         etcd: &EtcdSnapshot,
         origin: &Origin,
     ) -> Result<Conversion, Failure> {
-        let founding = Founding::rehearse(origin, &self.node)?;
+        let founding = agreement::rehearse(origin, &self.node)?;
         // `found` is the verb: it founds the cluster in memory, with the members, the leases and the accounts.
         let tables = self.adoption.found(&mut conversion, founding, etcd, &self.node)?;
         self.progress.say("reading the result back");

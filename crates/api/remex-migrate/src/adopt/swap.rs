@@ -13,10 +13,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use remex::Config;
-use remex::offline::adoption::{Adopter, Conversion, Decision, Founding, Origin};
+use remex::offline::adoption::{Adopter, Conversion, Founding, Origin};
 use remex_input::hint::Hint::EmptyDataAndWait;
 use tokio::net::TcpListener;
 
+use super::agreement::{self, Decision};
 use super::convert::Converter;
 use super::progress::Progress;
 use super::{Adoption, FOLDER, Found};
@@ -103,7 +104,7 @@ impl<'a> Swap<'a> {
         let node = adoption.first_config(settings);
         let mut adopter = Adopter::open(&ports.config, origin, ports.sockets)?;
         // The conversion can take long, so a node that may not join learns that first.
-        if let Decision::Excluded(name) = adopter.ask().await? {
+        if let Decision::Excluded(name) = agreement::ask(&adopter).await? {
             return Err(excluded(adoption, &name));
         }
         let engine = adopter.engine();
@@ -144,7 +145,7 @@ async fn wait(adopter: &Adopter, announce: fn(&str)) -> Result<Outcome, Failure>
     // When this node has last seen that another member will create the cluster.
     let mut followed_at: Option<Instant> = None;
     loop {
-        let (reason, pause) = match adopter.ask().await? {
+        let (reason, pause) = match agreement::ask(adopter).await? {
             Decision::Create(founding) => return Ok(Outcome::Create(founding)),
             Decision::Join(incarnation) => return Ok(Outcome::Join(incarnation)),
             Decision::Excluded(name) => return Ok(Outcome::Excluded(name)),

@@ -30,8 +30,10 @@ use super::Founding;
 use super::key_sum::KeySum;
 use super::space::{DiskNeed, Disks, available_bytes};
 use crate::Config;
+use crate::config::timeouts::millis;
 use crate::disk::file_ops::{create_durably, folder_bytes, remove_folder};
 use crate::peers::protocol::first_state::FirstState;
+use crate::shared::clock::WallTime;
 
 /// Number of keys in a page of [`Conversion::keys_after`].
 const PAGE_KEYS: usize = 1000;
@@ -214,7 +216,8 @@ impl Conversion {
         tables: SmallTables,
         limits: &Limits,
     ) -> io::Result<()> {
-        let Founding { mut membership, index, term, time_ms } = founding;
+        let Founding { mut membership, index, term } = founding;
+        let time_ms = millis(WallTime::now().since_1970());
         let SmallTables { leases, rules, compacted } = tables;
         membership.raise_version(SupportedVersions::OWN.newest);
         let leases = import_leases(leases)?;

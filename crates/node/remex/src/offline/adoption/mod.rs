@@ -1,6 +1,8 @@
 //! Internal to Remex: the members of another store with a Raft log, such as etcd, become a cluster with the same ids.
 //! See `docs/explanation/decisions/019-adopting-etcd.md`.
 //!
+//! This module has the parts that need the peer protocol or the data directory. `remex-migrate` makes all decisions.
+//!
 //! At the *swap*, each member stops the other store and starts Remex, which drives an [`Adopter`] through these steps:
 //!
 //! 1. The node converts its own copy of the data ([`Conversion`]). It can do most of this long before the swap.
@@ -17,7 +19,6 @@
 //! - Only a running node sends the first state, so the cluster has only one. A node uses it only if its keys have the
 //!   same [`KeySum`].
 
-mod agreement;
 mod catch_up;
 mod conversion;
 mod key_sum;
@@ -25,7 +26,7 @@ mod responder;
 mod space;
 mod unfinished;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -38,7 +39,6 @@ use tokio::net::TcpListener;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
-use self::agreement::{Offers, Participant};
 pub use self::conversion::{Conversion, SmallTables};
 pub use self::key_sum::{KeySum, Summand};
 use self::responder::Responder;
@@ -52,6 +52,7 @@ use crate::disk::file_ops::{add_checksum, replace};
 use crate::disk::identity::{Identity, Phase};
 use crate::disk::names::FIRST_STATE;
 use crate::disk::peer_marks::PeerMarks;
+use crate::disk::random;
 use crate::peers::protocol::client::{RequestError, send_request};
 use crate::peers::protocol::handshake::Handshake;
 use crate::peers::protocol::handshake::Refusal;
@@ -61,6 +62,7 @@ use crate::peers::protocol::response::PeerResponse;
 use crate::{Config, OpenError};
 
 /// The result of asking one member for its offer.
+#[derive(Debug)]
 struct Reply {
     address: String,
     result: Result<(Handshake, PeerResponse), RequestError>,
@@ -79,41 +81,60 @@ pub struct Origin {
     pub fingerprint: String,
 }
 
-/// The result of asking all other members once.
-// Exhaustive: only the program `remex` uses it, through a hidden module.
+/// What a member responds to [`Adopter::ask`].
+// Exhaustive: only `remex-migrate` uses it, through a hidden module.
 #[derive(Debug)]
-pub enum Decision {
-    /// These voters have not responded, each for the given reason.
-    Missing(Vec<String>),
-    /// The member with this name will create the cluster.
-    Follow(String),
-    /// This node has the newest log.
-    Create(Founding),
+pub enum Response {
+    /// The node waits for the adoption too.
+    Offer(Member, Offer),
     /// The cluster exists, and lists this node with this incarnation.
-    Join(Incarnation),
-    /// The member with this name runs a cluster that has not considered the present data of this node.
+    Adopted(Incarnation),
+    /// The member with this name runs a cluster that lacks this node, or has this voter with another incarnation.
     Excluded(String),
+    /// The member takes no part yet, for this reason.
+    Absent(String),
+}
+
+/// The responses to one round of requests, in the order of their arrival.
+#[derive(Debug)]
+pub struct Responses {
+    cluster: ClusterId,
+    replies: JoinSet<Reply>,
+}
+
+impl Responses {
+    /// Returns the next response with the peer address of its member.
+    pub async fn receive(&mut self) -> Option<(String, Response)> {
+        let Reply { address, result } = self.replies.join_next().await?.ok()?;
+        let response = match result {
+            Err(error) => Response::Absent(explain(&error.source)),
+            Ok((remote, _)) if remote.cluster != Some(self.cluster) => {
+                Response::Absent("it runs without the data of this cluster".to_owned())
+            }
+            Ok((remote, PeerResponse::Offer(offer))) => Response::Offer(remote.node, offer),
+            Ok((_, PeerResponse::Adopted(incarnation))) => Response::Adopted(incarnation),
+            Ok((remote, PeerResponse::Error(error))) if error.code == ErrorCode::Conflict => {
+                Response::Excluded(remote.node.name)
+            }
+            Ok(_) => Response::Absent("it is starting".to_owned()),
+        };
+        Some((address, response))
+    }
 }
 
 /// What the new cluster begins with, apart from its data.
+// Exhaustive: only `remex-migrate` uses it, through a hidden module.
 #[derive(Debug)]
 pub struct Founding {
-    membership: Membership,
+    pub membership: Membership,
     /// The term and the index of the entry after which the log begins.
-    term: Term,
-    index: Index,
-    /// When the cluster was created, in milliseconds since 1970.
-    time_ms: u64,
+    pub term: Term,
+    pub index: Index,
 }
 
-impl Founding {
-    /// Returns the cluster that this member would create, without asking the others. They keep their stored names.
-    /// A trial before the swap uses it to complete and check a conversion.
-    pub fn rehearse(origin: &Origin, config: &Config) -> Result<Self, OpenError> {
-        let own = Member { id: origin.id, name: config.node_name(), ..Member::default() };
-        let offers = Offers::from([(origin.id, Participant { member: own, offer: origin.offer })]);
-        agreement::found(origin, &offers, config.security.tls.is_some())
-    }
+/// Returns an incarnation for a member that will join later.
+pub fn new_incarnation() -> Result<Incarnation, OpenError> {
+    random::id().map(Incarnation)
 }
 
 /// A node that takes part in an adoption. The other store must not change its data meanwhile.
@@ -176,36 +197,23 @@ impl Adopter {
     }
 
     /// Asks all other members once.
-    pub async fn ask(&self) -> Result<Decision, OpenError> {
-        let mut requests = self.send_to_all();
-        let Responder { handshake, offer, security, .. } = &*self.responder;
-        let mut offers = Offers::new();
-        let mut failures = BTreeMap::new();
-        while let Some(Ok(Reply { address, result })) = requests.join_next().await {
-            let reason = match result {
-                Err(error) => explain(&error.source),
-                Ok((remote, _)) if remote.cluster != handshake.cluster => {
-                    "it runs without the data of this cluster".to_owned()
-                }
-                Ok((remote, PeerResponse::Offer(offer))) => {
-                    offers.insert(remote.node.id, Participant { member: remote.node, offer });
-                    continue;
-                }
-                // In the next two cases the cluster exists already, so the other replies no longer matter.
-                Ok((_, PeerResponse::Adopted(incarnation))) => {
-                    return Ok(Decision::Join(incarnation));
-                }
-                // A running node responds with this code if its membership lacks this node, or has this voter with another incarnation.
-                Ok((remote, PeerResponse::Error(error))) if error.code == ErrorCode::Conflict => {
-                    return Ok(Decision::Excluded(remote.node.name));
-                }
-                Ok(_) => "it is starting".to_owned(),
-            };
-            failures.insert(address, reason);
-        }
-        let own = Participant { member: handshake.node.clone(), offer: *offer };
-        offers.insert(self.origin.id, own);
-        agreement::decide(&self.origin, &offers, &failures, security.tls.is_some())
+    pub fn ask(&self) -> Responses {
+        Responses { cluster: self.origin.cluster, replies: self.send_to_all() }
+    }
+
+    /// Returns this node as the other members see it.
+    pub fn member(&self) -> &Member {
+        &self.responder.handshake.node
+    }
+
+    /// Returns the member of the other store whose place this node takes.
+    pub fn origin(&self) -> &Origin {
+        &self.origin
+    }
+
+    /// Returns whether the members use TLS between each other.
+    pub fn has_tls(&self) -> bool {
+        self.responder.security.tls.is_some()
     }
 
     /// Waits until a member asks this node for the first time. The next round can then have another result.
@@ -218,7 +226,7 @@ impl Adopter {
         self.directory.engine()
     }
 
-    /// After [`Decision::Join`], completes a conversion with the help of any member that runs.
+    /// After [`Response::Adopted`], completes a conversion with the help of any member that runs.
     ///
     /// This writes to the disk on the thread of the caller. Call it outside of the workers of the runtime, which must keep
     /// responding to the other members.

@@ -8,14 +8,25 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use remex::offline::adoption::{Adopter, Founding, Offer, Origin, Response, new_incarnation};
+use remex::{Config, OpenError};
 use remex_input::hint::NodeOption::Name;
 use remex_model::{Incarnation, Index, Member, MemberChange, MemberRole, Membership, NodeId, Term};
 
-use super::{Decision, Founding, Offer, Origin};
-use crate::OpenError;
-use crate::config::timeouts::millis;
-use crate::disk::random;
-use crate::shared::clock::WallTime;
+/// The result of asking all other members once.
+#[derive(Debug)]
+pub(super) enum Decision {
+    /// These voters have not responded, each for the given reason.
+    Missing(Vec<String>),
+    /// The member with this name will create the cluster.
+    Follow(String),
+    /// This node has the newest log.
+    Create(Founding),
+    /// The cluster exists, and lists this node with this incarnation.
+    Join(Incarnation),
+    /// The member with this name runs a cluster that has not considered the present data of this node.
+    Excluded(String),
+}
 
 /// The nodes that have responded in one round, including this one.
 pub(super) type Offers = BTreeMap<NodeId, Participant>;
@@ -34,8 +45,39 @@ impl Participant {
     }
 }
 
+/// Asks all other members once.
+pub(super) async fn ask(adopter: &Adopter) -> Result<Decision, OpenError> {
+    let mut responses = adopter.ask();
+    let mut offers = Offers::new();
+    let mut failures = BTreeMap::new();
+    while let Some((address, response)) = responses.receive().await {
+        match response {
+            Response::Offer(member, offer) => {
+                offers.insert(member.id, Participant { member, offer });
+            }
+            Response::Absent(reason) => {
+                failures.insert(address, reason);
+            }
+            // In these cases the cluster exists already, so the other responses no longer matter.
+            Response::Adopted(incarnation) => return Ok(Decision::Join(incarnation)),
+            Response::Excluded(name) => return Ok(Decision::Excluded(name)),
+        }
+    }
+    let origin = adopter.origin();
+    offers.insert(origin.id, Participant { member: adopter.member().clone(), offer: origin.offer });
+    decide(origin, &offers, &failures, adopter.has_tls())
+}
+
+/// Returns the cluster that this member would create, without asking the others. They keep their stored names.
+/// A trial before the swap uses it to complete and check a conversion.
+pub(super) fn rehearse(origin: &Origin, config: &Config) -> Result<Founding, OpenError> {
+    let own = Member { id: origin.id, name: config.node_name(), ..Member::default() };
+    let offers = Offers::from([(origin.id, Participant { member: own, offer: origin.offer })]);
+    found(origin, &offers, config.security.tls.is_some())
+}
+
 /// Returns the result of one round. `failures` has the reason for each address that did not respond with an offer.
-pub(super) fn decide(
+fn decide(
     origin: &Origin,
     offers: &Offers,
     failures: &BTreeMap<String, String>,
@@ -80,11 +122,7 @@ fn describe_missing(voter: &Member, failures: &BTreeMap<String, String>) -> Stri
 }
 
 /// Founds a cluster: returns its first membership, and the term and the index after which its log begins.
-pub(super) fn found(
-    origin: &Origin,
-    offers: &Offers,
-    has_tls: bool,
-) -> Result<Founding, OpenError> {
+fn found(origin: &Origin, offers: &Offers, has_tls: bool) -> Result<Founding, OpenError> {
     // Some clients ignore a member whose term is lower than one that they have seen with the same cluster id.
     let mut term = Term(1);
     for participant in offers.values() {
@@ -96,7 +134,6 @@ pub(super) fn found(
         // The index 1 would be that of a cluster without data.
         index: last_index.max(Index(2)),
         term,
-        time_ms: millis(WallTime::now().since_1970()),
     })
 }
 
@@ -146,7 +183,7 @@ fn describe_absent(stored: &Member, has_tls: bool) -> Result<Member, OpenError> 
         return Ok(Member { name, ..stored.clone() });
     }
     // Its node takes this incarnation when it joins.
-    Ok(Member { incarnation: Incarnation(random::id()?), ..stored.clone() })
+    Ok(Member { incarnation: new_incarnation()?, ..stored.clone() })
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@ use remex_server::Server;
 
 use crate::convert;
 use crate::database::WriteDatabase;
+use crate::first_leader::FirstLeader;
 use crate::proto::ResponseHeader;
 use crate::rpc_metrics::RpcMetrics;
 
@@ -76,6 +77,7 @@ pub(crate) struct Api {
     pub(crate) lock_queues: QueueReader,
     /// Whether the node has found itself in the membership since its start.
     pub(crate) knows_role: AtomicBool,
+    pub(crate) first_leader: FirstLeader,
     large_request_logged_at: Mutex<Option<Instant>>,
 }
 
@@ -95,6 +97,7 @@ impl Api {
             rpc_metrics: RpcMetrics::new(rpcs),
             lock_queues: QueueReader::default(),
             knows_role: AtomicBool::default(),
+            first_leader: FirstLeader::default(),
             large_request_logged_at: Mutex::default(),
         }
     }

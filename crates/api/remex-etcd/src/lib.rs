@@ -19,6 +19,7 @@ pub mod client;
 mod context;
 pub mod convert;
 pub mod database;
+mod first_leader;
 mod frame;
 pub mod permission;
 pub mod proto;

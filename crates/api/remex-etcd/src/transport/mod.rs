@@ -34,6 +34,7 @@ use self::table::{RPCS, Rpc};
 use crate::api::{Api, Options};
 use crate::context::Context;
 use crate::database::WriteDatabase;
+use crate::first_leader::FirstLeader;
 use crate::space;
 use crate::status::Status;
 
@@ -45,6 +46,7 @@ pub fn protocols(
 ) -> Vec<Arc<dyn Protocol>> {
     let api = Arc::new(Api::new(Arc::clone(server), options, RPCS.len(), Some(write_database)));
     server.add_metrics(Arc::downgrade(&api));
+    tokio::spawn(FirstLeader::find(Arc::downgrade(&api)));
     if api.options.quota_bytes.is_some() {
         tokio::spawn(space::watch_quota(Arc::downgrade(&api)));
     }
@@ -64,6 +66,10 @@ fn class(rpc: Option<&Rpc>, limits: &Limits) -> Class {
 
 /// Checks a request before its body is read. `needs_leader` is the metadata `hasleader`.
 async fn admit(context: &Context, rpc: &Rpc, needs_leader: bool) -> Result<(), Status> {
+    let Api { first_leader, options, .. } = &*context.api;
+    if needs_leader && !first_leader.is_found() {
+        Box::pin(first_leader.wait(options.election_timeout)).await?;
+    }
     if !rpc.is_on_learner {
         context.check_voter()?;
     }

@@ -167,6 +167,15 @@ async fn client_that_requires_a_leader_learns_that_there_is_no_leader() {
     assert_eq!(client.call(method::LEASE_REVOKE, &LeaseId { id: 1 }).await, Err(Status::NO_LEADER));
     assert_eq!(cluster.http(0, "GET", "/health", "").await.status, 503);
     assert_eq!(cluster.http(0, "GET", "/health?serializable=true", "").await.status, 200);
+
+    // A starting node sends another error, because this one would end the watches that outlast a restart of etcd.
+    drop((client, sender, receiver));
+    cluster.stop(0).await;
+    cluster.restart(0).await;
+    let client = cluster.client(0).await.with_metadata("hasleader", "true").unwrap();
+    let (_sender, mut receiver) = client.open(method::WATCH).await.unwrap();
+    let status = soon(receiver.next()).await.unwrap_err();
+    assert!(status.code() == Code::Unavailable && status != Status::NO_LEADER, "{status:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

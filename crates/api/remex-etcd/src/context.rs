@@ -101,6 +101,12 @@ impl Context {
         Status::DEADLINE_EXCEEDED
     }
 
+    /// Returns whether the caller has sent no credentials although users are enabled.
+    pub(crate) fn is_stranger(&self) -> bool {
+        self.call.context().caller == Caller::Anonymous
+            && self.admin().users().is_some_and(|users| users.is_enabled())
+    }
+
     /// Refuses the request on a learner, as etcd does. Clients then use another member.
     pub(crate) fn check_voter(&self) -> Result<(), Status> {
         if !self.admin().is_learner() {

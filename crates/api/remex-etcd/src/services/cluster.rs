@@ -7,9 +7,7 @@ use std::time::{Duration, Instant};
 
 use remex_input::address::{Address, Scheme};
 use remex_model::auth::Need;
-use remex_model::{
-    Caller, Consistency, ErrorCode, MemberAction, MemberRole, MemberView, NodeId, majority,
-};
+use remex_model::{Consistency, ErrorCode, MemberAction, MemberRole, MemberView, NodeId, majority};
 use tokio::time::timeout;
 
 use crate::context::Context;
@@ -29,8 +27,7 @@ pub(crate) async fn list(
     context: &Context,
     request: MemberListRequest,
 ) -> Result<MembersResponse, Status> {
-    let is_stranger = context.call.context().caller == Caller::Anonymous
-        && context.admin().users().is_some_and(|users| users.is_enabled());
+    let is_stranger = context.is_stranger();
     if !is_stranger {
         context.authorize(Need::User).await?;
         if request.linearizable {

@@ -236,7 +236,7 @@ pub(super) static RPCS: &[Rpc] = &[
     // Users and roles.
     unary!(AUTH_ENABLE, auth::enable, Root),
     unary!(AUTH_DISABLE, auth::disable, Root),
-    unary!(AUTH_STATUS, auth::status, User),
+    unary!(AUTH_STATUS, auth::status, Anyone),
     unary!(AUTHENTICATE, auth::authenticate, Anyone),
     unary!(USER_ADD, auth::user_add, Root),
     unary!(USER_GET, auth::user_get, User),

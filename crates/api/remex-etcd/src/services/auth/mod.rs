@@ -59,7 +59,12 @@ pub(crate) async fn status(
     context: &Context,
     _request: Empty,
 ) -> Result<AuthStatusResponse, Status> {
-    let rules = current_rules(context, Need::User).await?;
+    // As in etcd 3.7, a client can ask whether it must log in. It gets the rules of this node, so that strangers cause
+    // no work for the leader.
+    let rules = match context.is_stranger() {
+        true => users(context)?.rules(),
+        false => current_rules(context, Need::User).await?,
+    };
     // etcd counts from 1.
     let auth_revision = rules.revision + 1;
     Ok(AuthStatusResponse {

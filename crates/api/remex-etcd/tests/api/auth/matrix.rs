@@ -242,7 +242,7 @@ fn other_rows(own_peer_url: &str) -> Vec<Row> {
             Nothing,
             AuthenticateRequest { name: "ada".into(), password: PASSWORD.into() }
         ),
-        row!(AUTH_STATUS, User),
+        row!(AUTH_STATUS, Needs::UserOrAnonymous),
         row!(AUTH_ENABLE, Root),
         row!(
             USER_ADD,

@@ -63,7 +63,7 @@ impl Adoption {
         let Some(guard) = self.read_text(GUARD)? else { return Ok(()) };
         // The guard is about other files, so these come from a restore. A guard without a fingerprint cannot prove that.
         if let Some(outdated) = fingerprint_in(&guard)
-            && outdated != origin.fingerprint
+            && !is_same_data(outdated, &origin.fingerprint)
         {
             return Ok(());
         }
@@ -93,7 +93,7 @@ impl Adoption {
             return Ok(());
         }
         let origin = self.read_for_comparison()?;
-        if origin.fingerprint != fingerprint {
+        if !is_same_data(&fingerprint, &origin.fingerprint) {
             return Err(self.changed(""));
         }
 
@@ -226,6 +226,14 @@ impl Adoption {
     fn unusable(&self, name: &str, error: &io::Error) -> Failure {
         Failure::Failed(format!("cannot use {}: {error}", self.quote(name)))
             .remedy("check the owner, the permissions and the free space of its directory")
+    }
+}
+
+/// Compares two fingerprints. The stored one has the revision 0 if the release of that time could not replay the log.
+fn is_same_data(stored: &str, current: &str) -> bool {
+    match stored.strip_suffix("revision 0\n") {
+        Some(log_position) => current.starts_with(log_position),
+        None => current == stored,
     }
 }
 

@@ -250,7 +250,12 @@ impl Run<'_> {
             let member =
                 EtcdMember::read_running(&database, &adoption.wal_dir, copy, &may_continue);
             let found = match member {
-                Ok(member) => adoption.examine(member),
+                Ok(mut member) => {
+                    // etcd has had the time to store the effect of an entry, so one that still blocks has probably none.
+                    // A mistake is harmless, because a rehearsal keeps nothing from the log.
+                    member.skips_unknown = attempts == ATTEMPTS;
+                    adoption.examine(member)
+                }
                 // Another attempt would need the same space.
                 Err(error) if error.kind() == io::ErrorKind::StorageFull => {
                     return Err(failed(error));

@@ -41,6 +41,18 @@ pub(super) struct Accounts {
 }
 
 impl Accounts {
+    pub(super) fn user(&self, name: &[u8]) -> Option<&User> {
+        self.users.iter().find(|user| user.name == name)
+    }
+
+    pub(super) fn role(&self, name: &[u8]) -> Option<&Role> {
+        self.roles.iter().find(|role| role.name == name)
+    }
+
+    pub(super) fn has_role(&self, user: &[u8], role: &[u8]) -> bool {
+        self.user(user).is_some_and(|user| user.roles.iter().any(|name| name == role))
+    }
+
     pub(super) fn read(database: &Database<'_>) -> io::Result<Self> {
         let mut accounts = Self::default();
         database.visit("auth", &mut |entry| {

@@ -247,3 +247,37 @@ fn check_names_the_keys_of_the_old_api() {
     members.write(0, &["put /a 1"; 25]);
     assert!(names_them(), "the key is in a snapshot");
 }
+
+#[test]
+#[ignore = "needs etcd"]
+fn requests_about_accounts_without_an_effect_block_no_step() {
+    let mut members = Members::start(1, "");
+    members.write(
+        0,
+        &["user add root:r", "user add ann:a", "role add app", "user grant-role ann app"],
+    );
+    members.write(0, &["auth enable"]);
+    for line in [
+        "user add ann:other",
+        "user delete root",
+        "user delete missing",
+        "user grant-role ann missing",
+        "user grant-role missing app",
+        "user revoke-role root root",
+        "user revoke-role root app",
+        "role add app",
+        "role delete root",
+        "role delete missing",
+        "role grant-permission missing read /a",
+        "role revoke-permission app /a",
+    ] {
+        members.try_etcdctl(0, &format!("{line} --user=root:r")).unwrap_err();
+    }
+    for line in ["auth disable", "user add bob:b"] {
+        members.try_etcdctl(0, &format!("{line} --user=ann:a")).unwrap_err();
+    }
+    members.write(0, &["user grant-role ann app --user=root:r", "put /a 1 --user=root:r"]);
+    assert_eq!(members.rehearse(0, "--prepare").code, Some(0));
+    members.swap(0);
+    assert_eq!(members.read(0, "--user=root:r")["count"], 1);
+}

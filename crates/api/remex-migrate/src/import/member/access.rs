@@ -37,7 +37,7 @@ impl<'a> Access<'a> {
         if sender.revision < accounts.revision.unwrap_or(1) {
             return Self::Only(Vec::new());
         }
-        let Some(user) = accounts.users.iter().find(|user| user.name == sender.user) else {
+        let Some(user) = accounts.user(&sender.user) else {
             return Self::Only(Vec::new());
         };
         let has_role = |name: &[u8]| user.roles.iter().any(|role| role == name);

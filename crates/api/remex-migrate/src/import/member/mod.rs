@@ -8,13 +8,14 @@
 //! |---|---|
 //! | `log`, `frame` | read the write-ahead log |
 //! | `request`, `replay` | decode and apply the entries that the database lacks |
-//! | `access` | the permissions that etcd checks for these entries |
+//! | `access`, `account_change` | find the entries that etcd has refused |
 //! | `cluster`, `description`, `publication` | find the members, with their names and URLs |
 //! | `running` | copy a database that etcd still writes |
 //!
 //! Missing: the keys of etcd's API v2.
 
 mod access;
+mod account_change;
 mod cluster;
 mod description;
 mod frame;
@@ -53,6 +54,8 @@ pub struct EtcdMember {
     pub last: (Term, Index),
     /// The last entry that its database has.
     pub applied: Index,
+    /// Whether [`EtcdMember::read_state`] takes an entry that only etcd can apply for refused.
+    pub(crate) skips_unknown: bool,
     database: PathBuf,
     /// That database, or a copy of it.
     file: File,
@@ -112,6 +115,7 @@ impl EtcdMember {
             term: Term(log.term),
             last: (Term(log.last.term), Index(last_index)),
             applied: Index(applied),
+            skips_unknown: false,
             database: database.to_owned(),
             file,
             alarms,
@@ -134,6 +138,7 @@ impl EtcdMember {
         let file = self.file.try_clone().map_err(in_file(&self.database))?;
         let mut state = EtcdSnapshot::read(file).map_err(in_file(&self.database))?;
         let mut replay = Replay::new(&mut state, self.alarms.clone());
+        replay.skips_unknown = self.skips_unknown;
         // Early versions of 3.5 can claim an entry whose changes they have not stored. The database does not tell
         // them from later ones.
         if self.is_release_3_5 {

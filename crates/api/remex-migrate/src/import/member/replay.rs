@@ -51,13 +51,15 @@ enum Effect {
 pub(super) struct Replay<'a> {
     state: &'a mut EtcdSnapshot,
     alarms: Alarms,
+    /// Whether an entry with an unknown effect counts as refused.
+    pub(super) skips_unknown: bool,
     /// The pairs of a lease id and a key with that lease. This order finds the keys of a lease without a scan.
     leased: BTreeSet<(i64, Bytes)>,
 }
 
 impl<'a> Replay<'a> {
     pub(super) fn new(state: &'a mut EtcdSnapshot, alarms: Alarms) -> Self {
-        Self { leased: state.leased_keys().collect(), state, alarms }
+        Self { leased: state.leased_keys().collect(), state, alarms, skips_unknown: false }
     }
 
     /// Applies the entry `applied` again if the keys prove that it has changed nothing. etcd 3.5.0 to 3.5.2 can store the
@@ -84,7 +86,7 @@ impl<'a> Replay<'a> {
             }
             applied = entry.index;
             let Some(request) = Request::of(entry)? else { continue };
-            if self.apply(&request)? == Effect::Unknown {
+            if self.apply(&request)? == Effect::Unknown && !self.skips_unknown {
                 return Err(io::Error::other(format!(
                     "the entry {applied} is only in the log, and only etcd can apply it, because it \
                      concerns users and permissions or has an unknown kind"
@@ -103,9 +105,13 @@ impl<'a> Replay<'a> {
     }
 
     fn apply(&mut self, request: &Request) -> io::Result<Effect> {
-        let Some(action) = &request.action else { return Ok(Effect::Unknown) };
         // The sender is the authenticated user in the entry. Without one, it has no permissions while users are enabled.
         let sender = request.sender.clone().unwrap_or_default();
+        if let Some(change) = &request.account_change {
+            let has_effect = change.has_effect(&sender, &self.state.accounts);
+            return Ok(if has_effect { Effect::Unknown } else { Effect::Known });
+        }
+        let Some(action) = &request.action else { return Ok(Effect::Unknown) };
         match action {
             Action::Put(_) | Action::Delete(_) | Action::Txn(_) => {
                 return self.change_keys(&sender, &request.operation());
@@ -114,11 +120,9 @@ impl<'a> Replay<'a> {
             Action::Grant(lease) => self.grant(lease),
             Action::Revoke(lease) => self.revoke(&sender, lease.id)?,
             Action::Alarm(alarm) => self.change_alarm(alarm),
-            // etcd 3.4 applies this entry without storing its index, so the database may have it already.
-            Action::EnableUsers(_) if self.state.accounts.is_enabled => {}
-            Action::EnableUsers(_) => return Ok(Effect::Unknown),
             // These change nothing that Remex adopts.
-            Action::CheckpointLeases(_)
+            Action::Range(_)
+            | Action::CheckpointLeases(_)
             | Action::LogIn(_)
             | Action::GetAuthStatus(_)
             | Action::GetUser(_)
@@ -127,7 +131,8 @@ impl<'a> Replay<'a> {
             | Action::GetRole(_)
             | Action::SetVersion(_)
             | Action::PublishMember(_)
-            | Action::SetDowngrade(_) => {}
+            | Action::SetDowngrade(_)
+            | Action::TestDowngrade(_) => {}
         }
         Ok(Effect::Known)
     }
@@ -143,12 +148,25 @@ impl<'a> Replay<'a> {
             return Ok(Effect::Known);
         }
         let access = Access::of(sender, &self.state.accounts);
-        if !self.permits(&access, op) {
-            // Some releases of etcd check fewer permissions within a transaction, so they may have applied it.
-            return Ok(if op.request_txn.is_some() { Effect::Unknown } else { Effect::Known });
+        if self.permits(&access, op) {
+            self.execute(op)?;
+            return Ok(Effect::Known);
         }
-        self.execute(op)?;
+        // Some releases of etcd check fewer permissions within a transaction, so they may have applied it.
+        if let Some(txn) = &op.request_txn
+            && self.permits(&access, &always_checked(txn))
+            && self.plan(op)?.into_iter().any(|planned| self.changes_a_key(planned))
+        {
+            return Ok(Effect::Unknown);
+        }
         Ok(Effect::Known)
+    }
+
+    fn changes_a_key(&self, op: &RequestOp) -> bool {
+        match &op.request_delete_range {
+            Some(delete) => self.range(&delete.key, &delete.range_end).next().is_some(),
+            None => op.request_put.is_some(),
+        }
     }
 
     fn compact(&mut self, revision: i64) {
@@ -258,18 +276,23 @@ impl<'a> Replay<'a> {
         Ok(false)
     }
 
-    /// Applies a permitted operation atomically.
-    fn execute(&mut self, op: &RequestOp) -> io::Result<()> {
+    /// Returns the puts, deletes and reads that etcd runs for a permitted operation.
+    fn plan<'o>(&self, op: &'o RequestOp) -> io::Result<Vec<&'o RequestOp>> {
         let mut selected = Vec::new();
         self.select(op, &mut selected)?;
         // One invalid operation makes etcd refuse the whole request, so all are checked before the first change.
         for op in &selected {
             if !self.is_valid(op)? {
-                return Ok(());
+                return Ok(Vec::new());
             }
         }
+        Ok(selected)
+    }
+
+    /// Applies a permitted operation atomically.
+    fn execute(&mut self, op: &RequestOp) -> io::Result<()> {
         let revision = self.state.revision + 1;
-        for op in selected {
+        for op in self.plan(op)? {
             if let Some(put) = &op.request_put {
                 self.put(put, revision)?;
             } else if let Some(delete) = &op.request_delete_range {
@@ -371,6 +394,20 @@ impl<'a> Replay<'a> {
     fn range(&self, key: &[u8], range_end: &[u8]) -> impl Iterator<Item = io::Result<KeyValue>> {
         self.state.range(key, find_end(key, range_end))
     }
+}
+
+/// Returns a transaction without the parts whose permissions only later releases of etcd check: nested transactions, and
+/// the lease and the previous value of a put.
+fn always_checked(txn: &TxnRequest) -> RequestOp {
+    let mut txn = txn.clone();
+    for inner in txn.success.iter_mut().chain(&mut txn.failure) {
+        inner.request_txn = None;
+        if let Some(put) = &mut inner.request_put {
+            put.lease = 0;
+            put.prev_kv = false;
+        }
+    }
+    RequestOp { request_txn: Some(txn), ..RequestOp::default() }
 }
 
 /// Returns the operations of both branches.

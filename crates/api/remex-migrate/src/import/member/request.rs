@@ -1,7 +1,7 @@
 //! [`Request`]: the content of an entry in etcd's log, as far as a replay needs it.
 //!
 //! The tags are those of etcd's message `InternalRaftRequest`. [`Action`] lists only the requests whose effect a replay
-//! knows. Any other one decodes to no action, and stops the replay.
+//! knows. Any other one stops the replay, unless it is an [`AccountChange`] without an effect.
 
 use std::io;
 
@@ -13,6 +13,7 @@ use remex_etcd::proto::{
 };
 
 use super::access::Sender;
+use super::account_change::AccountChange;
 use super::log::{Entry, MEMBERSHIP_CHANGE};
 use crate::import::bolt::decode;
 
@@ -28,12 +29,17 @@ struct OldRequest {
 pub(super) struct Request {
     #[prost(message, optional, tag = 100)]
     pub(super) sender: Option<Sender>,
-    /// `None` for a change of users or roles other than `EnableUsers`, and for requests of later releases.
+    /// `None` for a change of users or roles, and for requests of later releases.
     #[prost(
         oneof = "Action",
-        tags = "4, 5, 6, 7, 8, 9, 10, 11, 1000, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1301, 1302"
+        tags = "3, 4, 5, 6, 7, 8, 9, 10, 11, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1301, 1302, 9900"
     )]
     pub(super) action: Option<Action>,
+    #[prost(
+        oneof = "AccountChange",
+        tags = "1000, 1011, 1100, 1101, 1103, 1104, 1105, 1200, 1201, 1203, 1204"
+    )]
+    pub(super) account_change: Option<AccountChange>,
 }
 
 #[derive(Clone, Oneof)]
@@ -52,10 +58,9 @@ pub(super) enum Action {
     Revoke(LeaseId),
     #[prost(message, tag = 10)]
     Alarm(AlarmRequest),
-    /// etcd 3.4 applies this entry without storing its index. The replay skips it if the database has it, and stops otherwise.
-    #[prost(message, tag = 1000)]
-    EnableUsers(Empty),
     // The other actions change nothing that Remex adopts.
+    #[prost(message, tag = 3)]
+    Range(Empty),
     #[prost(message, tag = 11)]
     CheckpointLeases(Empty),
     #[prost(message, tag = 1012)]
@@ -76,6 +81,8 @@ pub(super) enum Action {
     PublishMember(Empty),
     #[prost(message, tag = 1302)]
     SetDowngrade(Empty),
+    #[prost(message, tag = 9900)]
+    TestDowngrade(Empty),
 }
 
 impl Request {

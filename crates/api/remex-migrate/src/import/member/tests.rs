@@ -1,7 +1,7 @@
 use prost::Message;
 use remex_etcd::proto::{
-    AlarmRequest, DeleteRangeRequest, LeaseId, Permission, PutRequest, alarm_action, alarm_type,
-    permission_type,
+    AlarmRequest, DeleteRangeRequest, LeaseId, Permission, PutRequest, RequestOp, TxnRequest,
+    alarm_action, alarm_type, permission_type,
 };
 
 use super::access::Sender;
@@ -40,7 +40,7 @@ pub(super) fn read_log(files: &[&[u8]]) -> io::Result<Log> {
 
 fn entry(term: u64, index: u64, action: Option<Action>) -> Content {
     let sender = Some(Sender { user: "ann".into(), revision: 1 });
-    let data = Request { sender, action }.encode_to_vec().into();
+    let data = Request { sender, action, account_change: None }.encode_to_vec().into();
     (ENTRY, Entry { kind: 0, term, index, data }.encode_to_vec())
 }
 
@@ -159,4 +159,24 @@ fn refused_requests_change_nothing() {
     ];
     let records: Vec<_> = (11..).zip(actions).map(|(index, it)| entry(1, index, it)).collect();
     assert_eq!(replay(state, &records).unwrap(), "a5 d12 e11 ");
+}
+
+#[test]
+fn transaction_without_permission_blocks_only_if_some_release_changes_a_key() {
+    let txn = |op| TxnRequest { success: vec![op], ..TxnRequest::default() };
+    let nested = |op| RequestOp { request_txn: Some(txn(op)), ..RequestOp::default() };
+    let delete = |key: &'static str| {
+        let request = DeleteRangeRequest { key: key.into(), ..DeleteRangeRequest::default() };
+        RequestOp { request_delete_range: Some(request), ..RequestOp::default() }
+    };
+    for (op, expected) in [
+        (delete("a"), Some("a5 c2 ")),
+        (nested(delete("missing")), Some("a5 c2 ")),
+        (nested(delete("a")), None),
+    ] {
+        let state = &mut state();
+        state.accounts.is_enabled = true;
+        let keys = replay(state, &[entry(1, 11, Some(Action::Txn(txn(op))))]);
+        assert_eq!(keys.ok().as_deref(), expected);
+    }
 }

@@ -328,6 +328,7 @@ impl Adoption {
     fn unreadable(&self, error: io::Error) -> Failure {
         self.refuse(&error).remedy(match error.kind() {
             io::ErrorKind::NotFound => SAME_DIRECTORIES,
+            io::ErrorKind::Unsupported => "keep running etcd, and use a later release of Remex",
             io::ErrorKind::PermissionDenied => "run Remex as the same user as etcd",
             _ => "start etcd again on all members, and replace this one if it does not catch up",
         })

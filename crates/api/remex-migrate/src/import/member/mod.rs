@@ -25,19 +25,19 @@ mod replay;
 mod request;
 mod running;
 
-use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
 use remex_etcd::proto::AlarmMember;
 use remex_model::{ClusterId, Index, Member, MemberRole, NodeId, Term};
-use serde_json::Value;
 
+use self::cluster::StoredMembers;
 use self::log::Log;
 use self::replay::{Alarm, Alarms, Replay};
 use super::EtcdSnapshot;
 use super::bolt::{Database, damaged, decode};
+use super::snapshot::StorageVersion;
 
 /// What a member of etcd knows at the end of its log.
 #[derive(Debug)]
@@ -59,6 +59,7 @@ pub struct EtcdMember {
     database: PathBuf,
     /// That database, or a copy of it.
     file: File,
+    stored_members: StoredMembers,
     alarms: Alarms,
     is_release_3_5: bool,
     log: Log,
@@ -70,8 +71,7 @@ pub struct EtcdMember {
 struct Buckets {
     /// The index of the last log entry that the database has.
     applied: u64,
-    /// The JSON of each member, by its id.
-    members: BTreeMap<u64, Value>,
+    members: StoredMembers,
     alarms: Alarms,
     is_release_3_5: bool,
 }
@@ -102,10 +102,10 @@ impl EtcdMember {
 
     /// `file` has the content of the database at the path `database`.
     fn read_with(file: File, database: &Path, log_dir: &Path) -> io::Result<Self> {
-        let Buckets { applied, members, alarms, is_release_3_5 } =
+        let Buckets { applied, members: stored_members, alarms, is_release_3_5 } =
             Buckets::read(&file).map_err(in_file(database))?;
         let log = Log::read(log_dir, applied)?;
-        let members = cluster::find_members(&log, members, snapshot_folder(database))?;
+        let members = cluster::find_members(&log, &stored_members, snapshot_folder(database))?;
         // etcd can apply a committed entry before it has written that entry to its own log.
         let last_index = log.last.index.max(applied);
         Ok(Self {
@@ -118,6 +118,7 @@ impl EtcdMember {
             skips_unknown: false,
             database: database.to_owned(),
             file,
+            stored_members,
             alarms,
             is_release_3_5,
             log,
@@ -126,7 +127,7 @@ impl EtcdMember {
 
     /// Returns whether the member may have keys of the API v2, which [`EtcdMember::read_state`] leaves out.
     pub fn has_old_keys(&self) -> io::Result<bool> {
-        cluster::has_old_keys(&self.log, snapshot_folder(&self.database))
+        cluster::has_old_keys(&self.log, &self.stored_members, snapshot_folder(&self.database))
     }
 
     /// Returns the keys, leases and accounts after the last entry of the log.
@@ -153,18 +154,13 @@ impl Buckets {
     fn read(file: &File) -> io::Result<Self> {
         let mut found = Self::default();
         let database = Database::open(file, file.metadata()?.len())?;
+        let version = StorageVersion::check(&database)?;
+        found.members = StoredMembers::read(&database, version)?;
         database.visit("meta", &mut |entry| {
             if entry.key == b"consistent_index" {
                 let index =
                     entry.value.first_chunk().ok_or_else(|| damaged("its log index is invalid"))?;
                 found.applied = u64::from_be_bytes(*index);
-            }
-            Ok(())
-        })?;
-        database.visit("members", &mut |entry| {
-            let member: Value = serde_json::from_slice(entry.value)?;
-            if let Some(id) = member["id"].as_u64() {
-                found.members.insert(id, member);
             }
             Ok(())
         })?;

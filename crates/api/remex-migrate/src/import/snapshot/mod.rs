@@ -19,6 +19,7 @@
 mod breaks;
 mod history;
 mod last_change;
+mod storage_version;
 mod versions;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,6 +37,7 @@ use sha2::{Digest, Sha256};
 use self::breaks::Breaks;
 pub use self::history::KeyOutline;
 use self::last_change::LastChange;
+pub(super) use self::storage_version::StorageVersion;
 pub use self::versions::EtcdVersions;
 use super::accounts::Accounts;
 use super::bolt::{self, Database, Entry, damaged, decode};
@@ -127,9 +129,11 @@ impl EtcdSnapshot {
     /// Reads and checks the whole file.
     ///
     /// # Errors
-    /// [`io::ErrorKind::InvalidData`] if the file is damaged, incomplete or has another format.
+    /// [`io::ErrorKind::InvalidData`] if the file is damaged, incomplete or has another format, and
+    /// [`io::ErrorKind::Unsupported`] for the format of a later release.
     pub fn read(file: File) -> io::Result<Self> {
         let file_bytes = check_hash(&file)?;
+        StorageVersion::check(&Database::open(&file, file_bytes)?)?;
         let mut snapshot = Self::empty(file, file_bytes);
         snapshot.read_keys(i64::MAX)?;
         let database = Database::open(&snapshot.file, file_bytes)?;

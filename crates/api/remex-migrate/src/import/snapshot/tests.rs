@@ -216,3 +216,30 @@ fn versions_have_each_revision_since_the_compaction() {
     }
     assert_eq!([list(2), list(7)], [None, None]);
 }
+
+#[test]
+fn no_reader_accepts_the_format_of_a_later_release() {
+    let versions = [
+        ("", true),
+        ("3.6.0", true),
+        ("3.7.0", true),
+        ("3.8.0", false),
+        ("3.10.0", false),
+        ("4.0.0", false),
+        ("x", false),
+    ];
+    for (version, is_known) in versions {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let mut pages = Pages::new(file.as_file()).unwrap();
+        let mut meta = Tree::<()>::new();
+        meta.put(&mut pages, b"storageVersion", version.as_bytes(), None).unwrap();
+        pages.add_bucket("key", Tree::<()>::new()).unwrap();
+        pages.add_bucket("meta", meta).unwrap();
+        pages.finish().unwrap();
+        assert_eq!(EtcdSnapshot::read(file.reopen().unwrap()).is_ok(), is_known, "{version}");
+        assert_eq!(EtcdVersions::read(file.reopen().unwrap()).is_ok(), is_known, "{version}");
+        // With a known format, the error is about the missing log.
+        let error = crate::import::EtcdMember::read(file.path(), file.path()).unwrap_err();
+        assert_eq!(error.to_string().contains("storageVersion"), !is_known, "{version}");
+    }
+}

@@ -5,12 +5,14 @@
 //! and the member *publishes* its name and its client URLs in a further entry at each start.
 //!
 //! The bucket (table) `members` of etcd's database is not reliable. etcd 3.5.1 to 3.5.19 never update an existing row, and other
-//! releases leave removed members in it. So it only fills in what the other files cannot show.
+//! releases leave removed members in it. So it only fills in what the other files cannot show. From etcd 3.7 on, which
+//! starts without a file `*.snap`, it can replace that file.
 //!
 //! The roles are those of Raft, although `etcdctl member list` can show others: some releases list a learner as a voter
 //! after `member update`, and etcd 3.6 takes an outdated role from the bucket.
 
 mod snap_file;
+mod stored;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
@@ -21,6 +23,7 @@ use remex_model::{Member, MemberRole};
 use serde_json::Value;
 
 use self::snap_file::SnapFile;
+pub(super) use self::stored::StoredMembers;
 use super::description::Description;
 use super::in_file;
 use super::log::{Entry, Log, MEMBERSHIP_CHANGE};
@@ -45,15 +48,15 @@ struct Change {
     member: Vec<u8>,
 }
 
-/// Returns the members. `bucket` has the rows of `members`, and `folder` has the files `*.snap`.
+/// Returns the members. `folder` has the files `*.snap`.
 pub(super) fn find_members(
     log: &Log,
-    bucket: BTreeMap<u64, Value>,
+    stored: &StoredMembers,
     folder: &Path,
 ) -> io::Result<Vec<(Member, MemberRole)>> {
-    let snapshot = read_newest_snapshot(log, folder)?;
+    let snapshot = find_start(log, stored, folder)?;
     let snapshot_index = snapshot.index;
-    let mut cluster = Cluster::new(snapshot, list_admitted(log, &bucket));
+    let mut cluster = Cluster::new(snapshot, list_admitted(log, &stored.rows));
     for entry in &log.entries {
         if entry.index > snapshot_index {
             cluster.apply(entry)?;
@@ -62,8 +65,8 @@ pub(super) fn find_members(
         }
     }
     // The bucket comes last, because its names may be outdated.
-    for (id, row) in bucket {
-        cluster.fill_in_name(id, Description::of(&row));
+    for (&id, row) in &stored.rows {
+        cluster.fill_in_name(id, Description::of(row));
     }
     cluster.list()
 }
@@ -80,9 +83,17 @@ fn list_admitted(log: &Log, bucket: &BTreeMap<u64, Value>) -> BTreeSet<u64> {
 }
 
 /// Returns whether users have written keys through etcd's old API v2, which an adoption leaves out. They may be deleted again.
-pub(super) fn has_old_keys(log: &Log, folder: &Path) -> io::Result<bool> {
-    let snapshot = read_newest_snapshot(log, folder)?;
+pub(super) fn has_old_keys(log: &Log, stored: &StoredMembers, folder: &Path) -> io::Result<bool> {
+    let snapshot = find_start(log, stored, folder)?;
     Ok(snapshot.has_old_keys || log.last_old_write > snapshot.index)
+}
+
+/// Returns the members at some entry from which the log continues.
+fn find_start(log: &Log, stored: &StoredMembers, folder: &Path) -> io::Result<SnapFile> {
+    match read_newest_snapshot(log, folder) {
+        Err(_) if stored.is_reliable => Ok(stored.to_snapshot(log.applied)),
+        result => result,
+    }
 }
 
 /// Returns the snapshot from which the log continues. Like etcd, it ignores files that the log does not mention, and uses

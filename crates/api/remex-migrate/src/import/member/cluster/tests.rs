@@ -15,7 +15,7 @@ struct Files {
     folder: TempDir,
     records: Vec<Content>,
     index: u64,
-    bucket: BTreeMap<u64, Value>,
+    stored: StoredMembers,
 }
 
 impl Files {
@@ -23,7 +23,7 @@ impl Files {
     fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let mut files =
-            Self { folder, records: vec![mark(0, 0)], index: 0, bucket: BTreeMap::new() };
+            Self { folder, records: vec![mark(0, 0)], index: 0, stored: StoredMembers::default() };
         files.append_change(ADD_VOTER, 1, &json!({"peerURLs": ["http://h:1"], "name": "a"}));
         files
     }
@@ -92,7 +92,7 @@ impl Files {
     /// Returns the id, the name, the peer address and the client URL of each member.
     fn list(&self) -> io::Result<Vec<String>> {
         let log = read_log(&[&encode(&self.records)])?;
-        let members = find_members(&log, self.bucket.clone(), self.folder.path())?;
+        let members = find_members(&log, &self.stored, self.folder.path())?;
         let describe = |(it, role): (Member, MemberRole)| {
             let role = if role == MemberRole::Learner { "learner" } else { "" };
             let line =
@@ -107,7 +107,7 @@ impl Files {
 fn log_overrules_the_outdated_rows_of_the_bucket() {
     let mut files = Files::new();
     let row = json!({"peerURLs": ["http://h:2"], "isLearner": true});
-    files.bucket = [(2, row.clone()), (7, row)].into();
+    files.stored.rows = [(2, row.clone()), (7, row)].into();
     files.change(ADD_LEARNER, 2, &[2]);
     assert_eq!(files.list().unwrap(), ["1 a h:1", "2 h:2 learner"]);
     files.publish_before_3_6(2, "b");
@@ -149,7 +149,7 @@ fn further_learners_count_if_they_have_a_row_or_have_started() {
     for id in [2, 3, 4] {
         files.change(ADD_LEARNER, id.into(), &[id]);
     }
-    files.bucket.insert(3, json!({}));
+    files.stored.rows.insert(3, json!({}));
     files.publish(4, "d");
     assert_eq!(files.list().unwrap().len(), 4);
 }
@@ -157,7 +157,7 @@ fn further_learners_count_if_they_have_a_row_or_have_started() {
 #[test]
 fn snapshot_overrules_earlier_entries_and_the_bucket() {
     let mut files = Files::new();
-    files.bucket.insert(2, json!({"peerURLs": ["http://h:7"], "name": "old"}));
+    files.stored.rows.insert(2, json!({"peerURLs": ["http://h:7"], "name": "old"}));
     files.publish_before_3_6(1, "old");
     files.change(ADD_VOTER, 5, &[5]);
     // The snapshot of a leader replaces many entries.
@@ -171,7 +171,7 @@ fn snapshot_overrules_earlier_entries_and_the_bucket() {
 #[test]
 fn founding_members_have_their_names_before_their_first_start() {
     let mut files = Files::new();
-    files.bucket.insert(2, json!({"name": "b"}));
+    files.stored.rows.insert(2, json!({"name": "b"}));
     files.save_snapshot(&[(1, None), (2, None)]);
     assert_eq!(files.list().unwrap(), ["1 a h:1", "2 b h:2"]);
 }
@@ -200,4 +200,19 @@ fn earlier_snapshot_replaces_a_damaged_one_only_if_the_log_has_all_later_entries
             }
         }
     }
+}
+
+#[test]
+fn database_replaces_a_missing_snapshot_only_if_etcd_relies_on_it() {
+    let mut files = Files::new();
+    files.index = 10;
+    fs::remove_file(files.save_snapshot(&[])).unwrap();
+    files.stored.rows.insert(1, json!({"peerURLs": ["http://h:1"], "name": "a"}));
+    files.stored.rows.insert(2, json!({"peerURLs": ["http://h:2"], "isLearner": true}));
+    files.stored.removed.insert(9);
+    files.change(ADD_VOTER, 3, &[3]);
+    files.change(ADD_VOTER, 9, &[9]);
+    assert_eq!(files.list().unwrap_err().kind(), ErrorKind::NotFound);
+    files.stored.is_reliable = true;
+    assert_eq!(files.list().unwrap(), ["1 a h:1", "2 h:2 learner", "3 h:3"]);
 }

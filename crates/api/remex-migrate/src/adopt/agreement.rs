@@ -1,17 +1,19 @@
 //! Decides from the responses of the other members what a node does next in an adoption.
 //!
 //! In each *round*, the node asks all members of the *other store* (etcd) for their *offers*, which say how far their logs
-//! reach. `Origin` describes this member and its cluster, as the files of the other store record them.
+//! reach, and for checksums of their data.
+//! `Origin` describes this member and its cluster, as the files of the other store record them.
 //!
-//! The voter with the newest log creates the cluster. This is the rule of a Raft election, so that log has every
-//! committed entry. No vote is needed, because all nodes compare the same offers: those of all voters.
+//! No election is needed, because all nodes apply the rule in `majority` to the same offers: those of all voters.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use remex::offline::adoption::{Adopter, Founding, Offer, Origin, Response, new_incarnation};
+use remex::offline::adoption::{Comparison, Founding, Origin, new_incarnation};
 use remex::{Config, OpenError};
 use remex_input::hint::NodeOption::Name;
 use remex_model::{Incarnation, Index, Member, MemberChange, MemberRole, Membership, NodeId, Term};
+
+use super::majority::{self, NoMajority, Participant};
 
 /// The result of asking all other members once.
 #[derive(Debug)]
@@ -20,8 +22,12 @@ pub(super) enum Decision {
     Missing(Vec<String>),
     /// The member with this name will create the cluster.
     Follow(String),
-    /// This node has the newest log.
-    Create(Founding),
+    /// This node has the newest log of the majority.
+    Create(Founding, Comparison),
+    /// A member has changed its state during the round.
+    Repeat,
+    /// All nodes must give up.
+    Stop(NoMajority),
     /// The cluster exists, and lists this node with this incarnation.
     Join(Incarnation),
     /// The member with this name runs a cluster that has not considered the present data of this node.
@@ -31,82 +37,60 @@ pub(super) enum Decision {
 /// The nodes that have responded in one round, including this one.
 pub(super) type Offers = BTreeMap<NodeId, Participant>;
 
-/// A node that has responded with an offer.
-pub(super) struct Participant {
-    /// As the node describes itself, with its incarnation: the random number that identifies its data directory.
-    pub(super) member: Member,
-    pub(super) offer: Offer,
-}
-
-impl Participant {
-    /// Orders the nodes by the last entries of their logs. The id makes all nodes break a tie alike.
-    fn rank(&self) -> impl Ord + use<> {
-        (self.offer.last, self.offer.applied, self.member.id)
-    }
-}
-
-/// Asks all other members once.
-pub(super) async fn ask(adopter: &Adopter) -> Result<Decision, OpenError> {
-    let mut responses = adopter.ask();
-    let mut offers = Offers::new();
-    let mut failures = BTreeMap::new();
-    while let Some((address, response)) = responses.receive().await {
-        match response {
-            Response::Offer(member, offer) => {
-                offers.insert(member.id, Participant { member, offer });
-            }
-            Response::Absent(reason) => {
-                failures.insert(address, reason);
-            }
-            // In these cases the cluster exists already, so the other responses no longer matter.
-            Response::Adopted(incarnation) => return Ok(Decision::Join(incarnation)),
-            Response::Excluded(name) => return Ok(Decision::Excluded(name)),
-        }
-    }
-    let origin = adopter.origin();
-    offers.insert(origin.id, Participant { member: adopter.member().clone(), offer: origin.offer });
-    decide(origin, &offers, &failures, adopter.has_tls())
-}
-
 /// Returns the cluster that this member would create, without asking the others. They keep their stored names.
 /// A trial before the swap uses it to complete and check a conversion.
 pub(super) fn rehearse(origin: &Origin, config: &Config) -> Result<Founding, OpenError> {
     let own = Member { id: origin.id, name: config.node_name(), ..Member::default() };
-    let offers = Offers::from([(origin.id, Participant { member: own, offer: origin.offer })]);
+    let own = Participant { member: own, offer: origin.offer, data: Err("is only rehearsing") };
+    let offers = Offers::from([(origin.id, own)]);
     found(origin, &offers, config.security.tls.is_some())
 }
 
-/// Returns the result of one round. `failures` has the reason for each address that did not respond with an offer.
-fn decide(
+/// An entry is committed without the learners, so their logs and their data decide nothing.
+fn list_voters(origin: &Origin) -> impl Iterator<Item = &Member> {
+    let voters = origin.members.iter().filter(|(_, role)| *role == MemberRole::Voter);
+    voters.map(|(member, _)| member)
+}
+
+/// Names the voters for which the swap must wait. `failures` has the reason for each address without an offer.
+///
+/// A majority would have all committed entries too. But a missing voter may still run the other store, and would serve
+/// old data under a URL of the cluster.
+pub(super) fn list_missing(
     origin: &Origin,
     offers: &Offers,
     failures: &BTreeMap<String, String>,
+) -> Vec<String> {
+    let missing = list_voters(origin).filter(|voter| !offers.contains_key(&voter.id));
+    missing.map(|voter| describe_missing(voter, failures)).collect()
+}
+
+/// Returns the result of a round in which all voters have responded.
+pub(super) fn decide(
+    origin: &Origin,
+    offers: &Offers,
     has_tls: bool,
 ) -> Result<Decision, OpenError> {
-    let mut candidates = Vec::new();
-    let mut missing = Vec::new();
-    for (member, role) in &origin.members {
-        // An entry is committed without the learners, so their logs do not matter.
-        if *role != MemberRole::Voter {
-            continue;
-        }
-        match offers.get(&member.id) {
-            Some(participant) => candidates.push(participant),
-            None => missing.push(describe_missing(member, failures)),
-        }
-    }
-    // A majority would have all committed entries too. But a missing voter may still run the other store, and would
-    // serve old data under a URL of the cluster.
-    if !missing.is_empty() {
-        return Ok(Decision::Missing(missing));
-    }
-    let Some(newest) = candidates.into_iter().max_by_key(|candidate| candidate.rank()) else {
-        return Ok(Decision::Missing(Vec::new()));
+    let voters: Vec<_> = list_voters(origin).filter_map(|voter| offers.get(&voter.id)).collect();
+    let creator = match majority::choose_creator(&voters) {
+        Ok(creator) => creator,
+        Err(failure) => return Ok(Decision::Stop(failure)),
     };
-    if newest.member.id != origin.id {
-        return Ok(Decision::Follow(newest.member.name.clone()));
+    if creator.member.id != origin.id {
+        return Ok(Decision::Follow(creator.member.name.clone()));
     }
-    found(origin, offers, has_tls).map(Decision::Create)
+    let mut comparison = majority::compare(creator, offers.values());
+    for (member, _) in &origin.members {
+        if !offers.contains_key(&member.id) {
+            comparison
+                .unchecked
+                .push(format!("the learner at {} took no part", member.peer_address));
+        }
+    }
+    if origin.members.len() == 1 {
+        comparison.unchecked.push("etcd had no other member to compare the data with".to_owned());
+    }
+    Ok(Decision::Create(found(origin, offers, has_tls)?, comparison))
 }
 
 /// Names a voter that has sent no offer, with the reason.
@@ -188,44 +172,107 @@ fn describe_absent(stored: &Member, has_tls: bool) -> Result<Member, OpenError> 
 
 #[cfg(test)]
 mod tests {
+    use remex::offline::adoption::Offer;
     use remex_model::ClusterId;
 
     use super::*;
+    use crate::adopt::round::list_spans;
+    use crate::import::DataSummary;
+    use crate::import::snapshot::sums::{Span, Sums};
 
-    /// Decides on the member 1 of three voters and a learner. Each position has term, last index and applied index.
-    fn decide_with(positions: &[[u64; 3]]) -> Decision {
-        let member = |id| Member { id: NodeId(id), name: format!("n{id}"), ..Member::default() };
-        let offer = |&[term, last, applied]: &[u64; 3]| Offer {
-            last: (Term(term), Index(last)),
-            applied: Index(applied),
-            term: Term(term + last),
-        };
-        let role = |id| if id < 4 { MemberRole::Voter } else { MemberRole::Learner };
-        let origin = Origin {
+    fn member(id: u64) -> Member {
+        Member { id: NodeId(id), name: format!("n{id}"), ..Member::default() }
+    }
+
+    /// Each letter of a history is one write, and a capital one is not in the database yet. `?` is unreadable data.
+    fn offers(histories: &[&str]) -> Offers {
+        let mut offers = Offers::new();
+        for (id, history) in (1..).zip(histories) {
+            let last = history.len() as u64;
+            let applied = history.trim_end_matches(char::is_uppercase).len() as u64;
+            let summary = DataSummary {
+                term_ends: [(2, last)].into(),
+                applied,
+                writing_entries: (applied + 1..=last).collect(),
+                revisions: Span { from: 1, through: last.cast_signed() },
+                ..DataSummary::default()
+            };
+            let data = if *history == "?" { Err("is unreadable") } else { Ok(summary) };
+            let offer =
+                Offer { last: (Term(2), Index(last)), applied: Index(applied), term: Term(2 + id) };
+            offers.insert(NodeId(id), Participant { member: member(id), offer, data });
+        }
+        let spans = list_spans(&offers);
+        for (participant, history) in offers.values_mut().zip(histories) {
+            let Ok(summary) = &mut participant.data else { continue };
+            let mut sums = Sums::default();
+            for (revision, letter) in (1..).zip(history.to_lowercase().bytes()) {
+                sums.note(revision, 0, letter.into());
+            }
+            summary.sums = spans.iter().map(|span| sums.of(*span)).collect();
+        }
+        offers
+    }
+
+    /// Describes the member 1 of a cluster with these voters and one learner.
+    fn origin(voters: u64, offers: &Offers) -> Origin {
+        let role = |id| if id <= voters { MemberRole::Voter } else { MemberRole::Learner };
+        Origin {
             cluster: ClusterId(7),
             id: NodeId(1),
-            members: (1..=4).map(|id| (member(id), role(id))).collect(),
-            offer: offer(&positions[0]),
+            members: (1..=voters + 1).map(|id| (member(id), role(id))).collect(),
+            offer: offers[&NodeId(1)].offer,
             fingerprint: String::new(),
-        };
-        let offers = (1..)
-            .zip(positions)
-            .map(|(id, it)| (NodeId(id), Participant { member: member(id), offer: offer(it) }));
-        decide(&origin, &offers.collect(), &BTreeMap::new(), false).unwrap()
+        }
     }
 
     #[test]
-    fn voter_with_the_newest_log_creates_the_cluster_once_all_voters_respond() {
-        let majority = decide_with(&[[3, 9, 9], [2, 5, 5]]);
-        assert!(matches!(majority, Decision::Missing(names) if names.len() == 1));
-        for better in [[4, 8, 1], [3, 10, 1], [3, 9, 9]] {
-            let decision = decide_with(&[[3, 9, 8], better, [1, 1, 1]]);
-            assert!(matches!(decision, Decision::Follow(name) if name == "n2"), "{better:?}");
+    fn newest_log_of_an_unambiguous_majority_wins() {
+        for (voters, histories, expected) in [
+            (1, "ab", "n1"),
+            (1, "ab xbC", "n1"),
+            (2, "ab ab", "n2"),
+            (2, "ab aB", "n1"),
+            (2, "ab ax ab", "stop"),
+            (3, "a abC ab", "n2"),
+            (3, "ab ab ax", "n2"),
+            (3, "aB aB axC", "n2"),
+            (3, "ab ab axc", "stop"),
+            (3, "abC ab x", "n1"),
+            (3, "a ab xb", "n2"),
+            (3, "a ab ax", "stop"),
+            (3, "a x y", "stop"),
+            (3, "a a ?", "n2"),
+            (3, "a x ?", "stop"),
+            (3, "a ? ?", "stop"),
+            (4, "a a x x", "stop"),
+            (5, "a a a x x", "n3"),
+            (5, "a ab ab ab ax", "n4"),
+            (5, "a a x x y", "stop"),
+        ] {
+            let offers = offers(&Vec::from_iter(histories.split(' ')));
+            let creator = match decide(&origin(voters, &offers), &offers, false).unwrap() {
+                Decision::Create(..) => "n1".to_owned(),
+                Decision::Follow(name) => name,
+                Decision::Stop(_) => "stop".to_owned(),
+                other => panic!("{other:?}"),
+            };
+            assert_eq!(creator, expected, "{histories}");
         }
-        let Decision::Create(founding) = decide_with(&[[3, 9, 8], [2, 50, 7], [3, 9, 7]]) else {
+    }
+
+    #[test]
+    fn cluster_begins_once_all_voters_respond_and_records_what_they_have_confirmed() {
+        let mut offers = offers(&["abC", "ab", "ax"]);
+        let origin = origin(3, &offers);
+        let Ok(Decision::Create(founding, comparison)) = decide(&origin, &offers, false) else {
             panic!("the member 1 has the newest log");
         };
         let Founding { membership, term, .. } = founding;
-        assert_eq!((membership.voters().count(), membership.len(), term), (3, 4, Term(52)));
+        assert_eq!((membership.voters().count(), membership.len(), term), (3, 4, Term(5)));
+        assert_eq!(comparison.differences, ["n3 differed from n1 in the keys or values"]);
+        assert_eq!(comparison.unchecked[0], "n2 could not confirm the writes after the revision 2");
+        offers.pop_last();
+        assert_eq!(list_missing(&origin, &offers, &BTreeMap::new()).len(), 1);
     }
 }

@@ -19,15 +19,22 @@
 //! An *outline* describes a key of etcd without its value. The *sum* of the keys adds up a hash of each key's name, revisions,
 //! version, lease and value checksum, so that one number compares two stores.
 
+use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use prost::Message;
 use remex::Config;
 use remex::offline::adoption::{Conversion, KeySum, Summand};
+use remex_input::private_file;
 use remex_model::{Import, ImportedChange, Record, Revision};
 
 use super::progress::Progress;
+use crate::import::snapshot::sums::{Span, SpanSum};
 use crate::import::{EtcdSnapshot, KeyOutline};
+
+/// A file beside the prepared data, with the checksums of the revisions of etcd from which it was made.
+const SOURCE: &str = "source-sums";
 
 /// A step ends after this many changes. Each of them can replace a large value, which is then in memory too.
 const STEP_CHANGES: usize = 64;
@@ -67,9 +74,12 @@ impl Converter {
         etcd: &EtcdSnapshot,
         progress: &Progress,
     ) -> io::Result<Self> {
-        if !self.is_part_of(etcd)? {
+        if self.has_other_source(etcd) || !self.is_part_of(etcd)? {
             self = self.discard(progress)?;
         }
+        let through = etcd.newest_stored().get().cast_signed();
+        let source = etcd.sums.of(Span { from: etcd.first_summed, through });
+        private_file::write(self.folder.join(SOURCE), source.encode_to_vec())?;
         // If `oldest` is only in the log, the database has nothing to repeat, and `add_log` copies the keys.
         if etcd.oldest() <= etcd.newest_stored() {
             self.advance(etcd, etcd.newest_stored(), progress)?;
@@ -114,6 +124,27 @@ impl Converter {
         self.conversion.hold();
         self.advance(etcd, etcd.newest(), &progress.silenced())?;
         Ok(self.conversion.key_sum())
+    }
+
+    /// Returns the conversion for a swap, after which no other run continues with it.
+    pub(super) fn finish(self) -> Conversion {
+        // The engine ignores the file if it stays.
+        fs::remove_file(self.folder.join(SOURCE)).ok();
+        self.conversion
+    }
+
+    /// Returns whether the prepared revisions have changed in etcd, as after the repair of a damaged member. The members
+    /// compare only the files of etcd, so they would not notice the damage in the prepared data.
+    fn has_other_source(&self, etcd: &EtcdSnapshot) -> bool {
+        // Release 0.5 has prepared data without this file.
+        let Ok(bytes) = fs::read(self.folder.join(SOURCE)) else { return false };
+        let Ok(source) = SpanSum::decode(&bytes[..]) else { return true };
+        let current = etcd.sums.of(source.span);
+        if etcd.first_summed <= source.span.from {
+            return current != source;
+        }
+        // etcd has compacted since, so at most the keys can be compared.
+        etcd.first_summed <= source.span.through && current.keys != source.keys
     }
 
     /// Returns false if etcd never had the last revision of the conversion, or had other changes in it. The sum of the keys

@@ -14,7 +14,7 @@
 //! | module | task |
 //! |---|---|
 //! | `swap` | the first start after etcd has stopped: agrees with the other members, and creates `remex/` |
-//! | `agreement` | decides which member creates the cluster |
+//! | `round`, `majority`, `agreement` | compare the data of the members, and decide which one creates the cluster |
 //! | `rehearse` | `--check` and `--prepare`: the same conversion, while etcd may still run |
 //! | `convert`, `tables` | convert the keys, and the leases and accounts, for both |
 //! | `compare` | reads the result of a rehearsal back |
@@ -25,9 +25,11 @@
 mod agreement;
 mod compare;
 mod convert;
+mod majority;
 mod outdated;
 mod progress;
 mod rehearse;
+mod round;
 mod swap;
 mod tables;
 
@@ -51,7 +53,7 @@ pub use self::rehearse::Rehearsal;
 pub use self::swap::{PeerPorts, Swap};
 use crate::Failure;
 use crate::conversion::failed;
-use crate::import::{EtcdMember, EtcdSnapshot};
+use crate::import::{DataSummary, EtcdMember, EtcdSnapshot};
 
 const LOG_TARGET: &str = "remex::server::adopt";
 
@@ -98,9 +100,10 @@ pub struct Start<'a> {
 struct Found {
     /// The ids, the members and the end of the log, as this member reports them for the agreement with the others.
     origin: Origin,
-    /// The keys, leases and accounts. A failure matters only on the member with the newest log, because the others can
-    /// fetch the data from there.
+    /// The keys, leases and accounts. After a failure, the member can still fetch them from a majority of the others.
     state: Result<EtcdSnapshot, Failure>,
+    /// Describes `state` for the comparison with the other members.
+    summary: Option<DataSummary>,
     /// A warning about data that the swap leaves behind, apart from accounts.
     loss: Option<&'static str>,
 }
@@ -286,6 +289,7 @@ impl Adoption {
         }
         let has_old_keys = member.has_old_keys().map_err(|error| self.unreadable(error))?;
         let state = member.read_state().map_err(|error| self.refuse(error).remedy(FLUSH));
+        let summary = state.as_ref().ok().map(|state| member.summarize(state));
         let EtcdMember { cluster, id, members, term, last, applied, .. } = member;
         // Directories that were restored from snapshots of etcd all have the same log, so only the revision distinguishes them.
         let revision = state.as_ref().map_or(0, EtcdSnapshot::revision);
@@ -300,7 +304,7 @@ impl Adoption {
             keep_only_own(&mut origin);
         }
         let loss = if has_old_keys { Some(OLD_KEYS) } else { None };
-        Ok(Found { origin, state, loss })
+        Ok(Found { origin, state, summary, loss })
     }
 
     /// Returns the path of a file in the directory of etcd, in a form that the operator can paste into a shell.

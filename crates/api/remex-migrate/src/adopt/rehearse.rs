@@ -211,7 +211,7 @@ impl Run<'_> {
             Err(TryLockError::WouldBlock) => true,
             Err(TryLockError::Error(error)) => return Err(adoption.unreadable(error)),
         };
-        let Found { origin, state, loss } =
+        let Found { origin, state, loss, .. } =
             if is_running { self.read_running(folder, failed)? } else { adoption.read()? };
         adoption.check_current(&origin)?;
         // Unlike the swap, a rehearsal needs the data on every member, because any of them may have the newest log later.

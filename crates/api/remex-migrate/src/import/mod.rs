@@ -33,6 +33,7 @@ use self::follower::Follower;
 pub use self::kept::KeptAccounts;
 use self::link::in_time;
 pub use self::link::{Credentials, Link};
+pub(crate) use self::member::DataSummary;
 pub use self::member::EtcdMember;
 pub use self::mirror::in_node::{NodeImporter, ProgressLog};
 pub use self::mirror::{Mirror, Start};

@@ -7,6 +7,7 @@
 
 pub(crate) mod access;
 pub(crate) mod applied_file;
+pub(crate) mod comparison;
 pub(crate) mod contents;
 pub(crate) mod data_directory;
 pub(crate) mod exemptions;

@@ -4,6 +4,7 @@ use std::ffi::OsStr;
 
 use remex_input::lookup::LOST_AND_FOUND;
 
+use crate::disk::comparison::COMPARISON;
 use crate::disk::data_directory::{DEFAULTS, RESTORED};
 use crate::disk::exemptions::EXEMPTIONS;
 use crate::disk::first_peer::FIRST_PEER;
@@ -21,7 +22,7 @@ pub(crate) const RECOVERING: &str = "identity.recovering";
 pub(crate) const FIRST_STATE: &str = "adopted-state";
 
 /// All names that a version of Remex has created in a data directory. Each name can also end with `.new` or `.rebuilt`.
-const OWN: [&str; 27] = [
+const OWN: [&str; 28] = [
     "lock",
     "identity",
     RECOVERING,
@@ -34,6 +35,7 @@ const OWN: [&str; 27] = [
     RESTORED,
     "adopted",
     FIRST_STATE,
+    COMPARISON,
     "adopted-time",
     "adopted-files",
     "adopted-peer-option",

@@ -22,10 +22,11 @@ pub(super) enum Check {
     Backups,
     Clients,
     Mirror,
+    Swap,
 }
 
 impl Check {
-    pub(super) const ALL: [Self; 11] = [
+    pub(super) const ALL: [Self; 12] = [
         Self::Quorum,
         Self::DiskSpeed,
         Self::DiskSpace,
@@ -37,6 +38,7 @@ impl Check {
         Self::Backups,
         Self::Clients,
         Self::Mirror,
+        Self::Swap,
     ];
 
     /// Returns the name in the API, and what the check expects.
@@ -53,6 +55,7 @@ impl Check {
             Self::Backups => ("backups", "the backups of the schedule succeed in time"),
             Self::Clients => ("clients", "no alarm, quota or limit refuses clients"),
             Self::Mirror => ("mirror", "the mirror follows etcd"),
+            Self::Swap => ("swap", "etcd's members had equal keys, history, leases and accounts"),
         }
     }
 
@@ -71,6 +74,7 @@ impl Check {
             Self::History,
             Self::Clients,
             Self::Mirror,
+            Self::Swap,
         ];
         public.iter().any(|check| check.name() == name)
     }

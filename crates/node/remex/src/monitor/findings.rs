@@ -12,7 +12,7 @@ use super::checks::{
 };
 use super::members::{Sources, is_absent};
 use super::observation::Examination;
-use super::{Monitor, backups, mirror};
+use super::{Monitor, backups, mirror, swap};
 use crate::peers::no_leader::has_no_leader_for_long;
 use crate::requests::context::NodeContext;
 
@@ -47,7 +47,7 @@ pub(super) fn examine(
         clocks.extend(source.map(|it| (member, it.clock_offset_ms, it.clock_error_ms)));
         for (check, result) in Check::ALL.into_iter().zip(&mut examination.checks) {
             let reason = match (check, report) {
-                (Check::Quorum | Check::Mirror, _) => None,
+                (Check::Quorum | Check::Mirror | Check::Swap, _) => None,
                 _ if is_absent => Some("is down"),
                 (Check::Versions, _) => member.version.is_none().then_some("has not connected"),
                 (_, None) if is_asked => Some("does not respond"),
@@ -74,6 +74,7 @@ pub(super) fn examine(
         Some(findings) => examination.public.extend(findings),
         None => examination.checks.retain(|check| check.name != Check::Mirror.name()),
     }
+    swap::examine(monitor.comparison.as_ref(), &mut examination);
     let public = &mut examination.public;
     public.extend(problems.iter().filter_map(|problem| of_problem(problem, view)));
     public.extend(without_leader(node, cluster).or_else(|| without_margin(node, cluster)));

@@ -29,6 +29,7 @@ mod report;
 pub(crate) mod resources;
 mod samples;
 pub(crate) mod security;
+mod swap;
 pub(crate) mod views;
 
 use std::sync::{Arc, Mutex};
@@ -38,6 +39,7 @@ use remex_state::ShortHistory;
 use self::observation::Observations;
 use self::refusals::lasting::ReachedLimits;
 use crate::backup::service::BackupService;
+use crate::disk::comparison::Comparison;
 use crate::disk::probe::DiskProbe;
 use crate::requests::context::NodeContext;
 
@@ -51,11 +53,14 @@ pub(crate) struct Monitor {
     /// The last result of [`remex_state::State::short_histories`].
     short_histories: Mutex<Vec<ShortHistory>>,
     reached_limits: ReachedLimits,
+    /// From the swap, if the node has taken the place of a member of etcd.
+    comparison: Option<Comparison>,
 }
 
 impl Monitor {
     pub(crate) fn new(node: Arc<NodeContext>, backups: Arc<BackupService>) -> Self {
         Self {
+            comparison: Comparison::read(node.directory.path()),
             node,
             backups,
             observations: Observations::default(),

@@ -150,7 +150,7 @@ fn incidents(node: &NodeContext, name: &str) -> Vec<Finding> {
 }
 
 /// Returns the age of an incident in minutes, while it is reported. A clock that was set back does not prolong that much.
-fn recent_age(minute: u64) -> Option<u64> {
+pub(super) fn recent_age(minute: u64) -> Option<u64> {
     Some(WallTime::now().minute().abs_diff(minute)).filter(|age| *age < REPORTED_MINUTES)
 }
 

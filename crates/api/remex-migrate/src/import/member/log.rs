@@ -21,6 +21,7 @@ use bytes::Bytes;
 use prost::Message;
 
 use super::frame::{Frame, Record, is_blank, is_interrupted};
+use super::outline::LogOutline;
 use super::publication::{Publication, writes_old_key};
 use super::{in_file, open_file};
 use crate::import::bolt::{damaged, decode};
@@ -108,9 +109,10 @@ pub(super) struct Log {
     pub(super) entries: Vec<Entry>,
     /// The index of the last entry that has written a key through etcd's old API v2, or 0. An adoption leaves such keys out.
     pub(super) last_old_write: u64,
+    pub(super) outline: LogOutline,
     snapshots: Vec<SnapshotMark>,
     /// The files have every entry after this index.
-    complete_after: u64,
+    pub(super) complete_after: u64,
     /// The checksum of the last record so far.
     checksum: Option<u32>,
     /// The memory for all records that were kept.
@@ -210,6 +212,7 @@ impl Log {
             self.complete_after = previous_index;
         }
         self.last = Position { term: entry.term, index: entry.index };
+        self.outline.add(&entry);
         if writes_old_key(&entry.data) {
             self.last_old_write = entry.index;
         }

@@ -10,6 +10,7 @@
 //! | `request`, `replay` | decode and apply the entries that the database lacks |
 //! | `access`, `account_change` | find the entries that etcd has refused |
 //! | `cluster`, `description`, `publication` | find the members, with their names and URLs |
+//! | `outline`, `summary` | compare the data with that of another member |
 //! | `running` | copy a database that etcd still writes |
 //!
 //! Missing: the keys of etcd's API v2.
@@ -20,10 +21,12 @@ mod cluster;
 mod description;
 mod frame;
 mod log;
+mod outline;
 mod publication;
 mod replay;
 mod request;
 mod running;
+mod summary;
 
 use std::fs::{self, File};
 use std::io;
@@ -35,6 +38,7 @@ use remex_model::{ClusterId, Index, Member, MemberRole, NodeId, Term};
 use self::cluster::StoredMembers;
 use self::log::Log;
 use self::replay::{Alarm, Alarms, Replay};
+pub(crate) use self::summary::DataSummary;
 use super::EtcdSnapshot;
 use super::bolt::{Database, damaged, decode};
 use super::snapshot::StorageVersion;
@@ -147,6 +151,11 @@ impl EtcdMember {
         }
         replay.run(&self.log)?;
         Ok(state)
+    }
+
+    /// Describes the result of [`EtcdMember::read_state`] for the other members.
+    pub(crate) fn summarize(&self, state: &EtcdSnapshot) -> DataSummary {
+        DataSummary::of(&self.log, state)
     }
 }
 

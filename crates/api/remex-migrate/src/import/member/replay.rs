@@ -86,11 +86,15 @@ impl<'a> Replay<'a> {
             }
             applied = entry.index;
             let Some(request) = Request::of(entry)? else { continue };
+            let revision = self.state.revision;
             if self.apply(&request)? == Effect::Unknown && !self.skips_unknown {
                 return Err(io::Error::other(format!(
                     "the entry {applied} is only in the log, and only etcd can apply it, because it \
                      concerns users and permissions or has an unknown kind"
                 )));
+            }
+            if self.state.revision > revision {
+                self.state.writing_entries.push(entry.index);
             }
         }
         if applied < log.last.index {

@@ -1,7 +1,7 @@
 use prost::Message;
 use remex_etcd::proto::{
-    AlarmRequest, DeleteRangeRequest, LeaseId, Permission, PutRequest, RequestOp, TxnRequest,
-    alarm_action, alarm_type, permission_type,
+    AlarmRequest, DeleteRangeRequest, LeaseGrantRequest, LeaseId, Permission, PutRequest,
+    RequestOp, TxnRequest, alarm_action, alarm_type, permission_type,
 };
 
 use super::access::Sender;
@@ -178,5 +178,45 @@ fn transaction_without_permission_blocks_only_if_some_release_changes_a_key() {
         state.accounts.is_enabled = true;
         let keys = replay(state, &[entry(1, 11, Some(Action::Txn(txn(op))))]);
         assert_eq!(keys.ok().as_deref(), expected);
+    }
+}
+
+/// Compares two members with these logs. `damage` changes the database of the second one.
+fn compare(logs: [&[Content]; 2], damage: fn(&mut EtcdSnapshot)) -> Option<&'static str> {
+    let mut states = [state(), state()];
+    for state in &mut states {
+        state.accounts.users.push(User { password: vec![1; 60], ..User::default() });
+    }
+    damage(&mut states[1]);
+    let mut summaries = [0, 1].map(|at| {
+        replay(&mut states[at], logs[at]).unwrap();
+        DataSummary::of(&read_log(&[&encode(logs[at])]).unwrap(), &states[at])
+    });
+    let span = summaries[0].common_span(&summaries[1]).unwrap();
+    for at in [0, 1] {
+        summaries[at].sums.push(states[at].sums.of(span));
+    }
+    let difference = summaries[0].find_difference(&summaries[1]);
+    assert_eq!(difference, summaries[1].find_difference(&summaries[0]));
+    difference
+}
+
+#[test]
+fn members_with_other_ends_of_their_logs_differ_only_by_damage() {
+    let grant = |id| Some(Action::Grant(LeaseGrantRequest { id, ttl: 60 }));
+    let common = entry(1, 11, put("x", "1"));
+    let deposed = [common.clone(), entry(1, 12, put("x", "lost")), entry(1, 13, grant(20))];
+    let newest = [common, entry(2, 12, grant(21)), entry(2, 13, put("y", "2"))];
+    let overwritten = [&deposed[..], &newest[1..]].concat();
+    let logs = [&[][..], &deposed, &newest[..1], &newest, &overwritten];
+    for pair in logs.iter().flat_map(|left| logs.map(|right| [*left, right])) {
+        assert_eq!(compare(pair, |_| {}), None);
+        assert_eq!(compare(pair, |it| it.accounts.users[0].password.fill(2)), None);
+        assert_eq!(compare(pair, |it| it.accounts.users[0].password[9] = 2), Some("a password"));
+        assert_eq!(compare(pair, |it| it.accounts.users[0].password[50] = 2), Some("a password"));
+        assert_eq!(compare(pair, |it| it.accounts.users.clear()), Some("the users or roles"));
+        assert_eq!(compare(pair, |it| it.leases.clear()), Some("some leases"));
+        assert_eq!(compare(pair, |it| it.revision += 1), Some("the revision"));
+        assert!(compare(pair, |it| it.remove(b"c")).is_some());
     }
 }

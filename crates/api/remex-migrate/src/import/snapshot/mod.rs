@@ -20,6 +20,7 @@ mod breaks;
 mod history;
 mod last_change;
 mod storage_version;
+pub(crate) mod sums;
 mod versions;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,6 +39,7 @@ use self::breaks::Breaks;
 pub use self::history::KeyOutline;
 use self::last_change::LastChange;
 pub(super) use self::storage_version::StorageVersion;
+use self::sums::{Sums, hash_put};
 pub use self::versions::EtcdVersions;
 use super::accounts::Accounts;
 use super::bolt::{self, Database, Entry, damaged, decode};
@@ -70,6 +72,8 @@ struct Place {
     value_bytes: usize,
     /// The CRC-32C of the value, so that the sum over all keys, with which an adoption checks its copy, needs no second read.
     value_checksum: u32,
+    /// Stands for the whole `KeyValue` in the [`Sums`].
+    hash: u64,
     create_revision: i64,
     mod_revision: i64,
     version: i64,
@@ -78,11 +82,13 @@ struct Place {
 
 impl Place {
     fn of(kv: &KeyValue, offset: u64, bytes: usize) -> Self {
+        let value_checksum = crc32c::crc32c(&kv.value);
         Self {
             offset,
             bytes,
             value_bytes: kv.value.len(),
-            value_checksum: crc32c::crc32c(&kv.value),
+            value_checksum,
+            hash: hash_put(kv, value_checksum),
             create_revision: kv.create_revision,
             mod_revision: kv.mod_revision,
             version: kv.version,
@@ -107,6 +113,11 @@ pub struct EtcdSnapshot {
     last_change: LastChange,
     /// Finds the last revision that an adoption cannot repeat as a write. The adopted history cannot begin before it.
     breaks: Breaks,
+    pub(crate) sums: Sums,
+    /// The first revision for which the sums are right. A compaction that is only in the log has removed no rows yet.
+    pub(crate) first_summed: i64,
+    /// The index of each log entry with which the replay has created a revision.
+    pub(super) writing_entries: Vec<u64>,
     /// The leases that current keys name, but that do not exist. etcd keeps such keys forever.
     missing_leases: BTreeSet<i64>,
     pub(super) revision: i64,
@@ -152,6 +163,7 @@ impl EtcdSnapshot {
         snapshot.accounts = Accounts::read(&database)?;
         // A compaction may have removed the last revisions, if they only deleted keys. An empty etcd has the revision 1.
         snapshot.revision = snapshot.revision.max(snapshot.compacted).max(1);
+        snapshot.first_summed = snapshot.compacted.max(1);
         snapshot.detach_keys_of(snapshot.find_missing_leases());
         Ok(snapshot)
     }
@@ -165,6 +177,9 @@ impl EtcdSnapshot {
             logged: Vec::new(),
             last_change: LastChange::default(),
             breaks: Breaks::new(),
+            sums: Sums::default(),
+            first_summed: 1,
+            writing_entries: Vec::new(),
             missing_leases: BTreeSet::new(),
             revision: 1,
             compacted: -1,
@@ -211,6 +226,8 @@ impl EtcdSnapshot {
             None => self.places.remove(key),
         };
         self.breaks.note(self.revision, key, old.as_ref(), place.as_ref());
+        let hash = |place: Option<Place>| place.map_or(0, |place| place.hash);
+        self.sums.note(self.revision, hash(old), hash(place));
         // A copy, because the key would keep its value in memory.
         self.last_change.note(self.revision, Bytes::copy_from_slice(key), place.is_none());
     }

@@ -243,3 +243,14 @@ fn no_reader_accepts_the_format_of_a_later_release() {
         assert_eq!(error.to_string().contains("storageVersion"), !is_known, "{version}");
     }
 }
+
+#[test]
+fn sums_show_an_overwritten_value_but_no_compaction() {
+    let sum = |changes: &[_]| with_changes(changes).sums.of(sums::Span { from: 4, through: 5 });
+    let mut changes = [("a", 2, 1, 1), ("a", 3, 0, 0), ("b", 4, 1, 1), ("b", 5, 2, 1)];
+    let whole = sum(&changes);
+    assert_eq!([sum(&changes[1..]), sum(&changes[2..])], [whole; 2]);
+    changes[2] = ("b", 4, 1, 9);
+    assert_eq!(sum(&changes).keys, whole.keys);
+    assert_ne!(sum(&changes).history, whole.history);
+}

@@ -1,17 +1,19 @@
 //! Responds to members that finish an [adoption](crate::offline::adoption) after this node.
 //!
-//! Such a member has converted its own copy of etcd's data, which may lack the last revisions. It sends three kinds of
+//! Such a member has converted its own copy of etcd's data, which may lack the last revisions. It sends four kinds of
 //! requests, in this order:
 //!
 //! 1. [`confirm`]: does the cluster list it?
-//! 2. [`send_first_state`]: with which revision, leases and accounts has the cluster begun?
-//! 3. [`send_changes`]: the revisions that it lacks, page by page.
+//! 2. [`send_comparison`]: may it keep its own copy?
+//! 3. [`send_first_state`]: with which revision, leases and accounts has the cluster begun?
+//! 4. [`send_changes`]: the revisions that it lacks, page by page.
 
 use remex_engine::LsmEngine;
 use remex_model::{Error, ErrorCode, Import, ImportedChange, KeyRange, Revision, VotingRole};
 use remex_replica::SharedState;
 use remex_state::ReadError;
 
+use crate::disk::comparison::COMPARISON;
 use crate::disk::file_ops::{read_file, verify_checksum};
 use crate::disk::names::FIRST_STATE;
 use crate::membership::local::LocalNode;
@@ -56,11 +58,24 @@ pub(super) async fn send_first_state(
     from: &Handshake,
 ) -> Result<PeerResponse, Error> {
     confirm(local, from)?;
-    let path = local.directory.path().join(FIRST_STATE);
-    let reading = tokio::task::spawn_blocking(move || read_file(&path));
-    let content = reading.await.map_err(unavailable)?.map_err(unavailable)?;
+    let content = read_own_file(local, FIRST_STATE).await?;
     let first_state = verify_checksum(&content).map_err(unavailable)?;
     respond(first_state.to_vec().into())
+}
+
+/// Sends the result of comparing the data of the members.
+pub(super) async fn send_comparison(
+    local: &LocalNode,
+    from: &Handshake,
+) -> Result<PeerResponse, Error> {
+    confirm(local, from)?;
+    respond(read_own_file(local, COMPARISON).await?.into())
+}
+
+async fn read_own_file(local: &LocalNode, name: &str) -> Result<Vec<u8>, Error> {
+    let path = local.directory.path().join(name);
+    let reading = tokio::task::spawn_blocking(move || read_file(&path));
+    reading.await.map_err(unavailable)?.map_err(unavailable)
 }
 
 /// Sends the first changes after a revision, but none after `through`.

@@ -61,7 +61,8 @@ async fn dispatch(
         PeerRequest::Lead { request, ttl_ms } => {
             operator.scope(pin!(handle_leader_request(local, from, request, ttl_ms))).await?
         }
-        PeerRequest::Adopt => adoption::confirm(local, from)?,
+        PeerRequest::Adopt | PeerRequest::Compare(_) => adoption::confirm(local, from)?,
+        PeerRequest::Comparison => adoption::send_comparison(local, from).await?,
         PeerRequest::FirstState => adoption::send_first_state(local, from).await?,
         PeerRequest::AdoptedChanges { after, through } => {
             adoption::send_changes(local, from, after, through).await?

@@ -3,7 +3,7 @@
 //! In an adoption, a *conversion* is the copy of etcd's data that a member makes in the format of Remex. The *first state*
 //! describes what the new cluster begins with: a revision, a checksum of the keys, and the tables other than the keys.
 //!
-//! The cluster begins with the data of the member with the newest log. Each other member has converted only its own
+//! The cluster begins with the data of one member. Each other member has converted only its own
 //! database, so it lacks the last revisions, and the leases, accounts and members. Fetching only those keeps the pause
 //! of the clients short. After an error, the node fetches a whole snapshot instead.
 
@@ -48,7 +48,11 @@ pub(super) async fn run(
 }
 
 /// Sends one request, and returns the data in its response.
-async fn fetch(local: &Responder, address: &str, request: PeerRequest) -> io::Result<Bytes> {
+pub(super) async fn fetch(
+    local: &Responder,
+    address: &str,
+    request: PeerRequest,
+) -> io::Result<Bytes> {
     let Responder { security, handshake, .. } = local;
     // `None` accepts any node at this address, so only its cluster is checked.
     let sent = send_request(security, handshake, address, None, &request, TIMEOUT).await;

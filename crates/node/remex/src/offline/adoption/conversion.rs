@@ -1,6 +1,6 @@
 //! [`Conversion`]: the engine of a future member, which gets the keys of the other store (etcd) in an adoption.
 //!
-//! The member with the newest log is the *creator* of the cluster, and its data becomes the *first state* of all members. The
+//! One member is the *creator* of the cluster, and its data becomes the *first state* of all members. The
 //! *key sum* is a checksum of all current keys, which shows whether two conversions are equal.
 //!
 //! A conversion has three phases:

@@ -6,8 +6,8 @@
 //! At the *swap*, each member stops the other store and starts Remex, which drives an [`Adopter`] through these steps:
 //!
 //! 1. The node converts its own copy of the data ([`Conversion`]). It can do most of this long before the swap.
-//! 2. It asks all others for their *offers*, which say how far their logs reach ([`Adopter::ask`]).
-//! 3. Once all voters have responded, the one with the newest log creates the cluster from its data, and starts. That
+//! 2. It asks all others about their logs and their data ([`Adopter::ask`]).
+//! 3. Once all voters have responded, one member of the majority creates the cluster from its data, and starts. That
 //!    data is the *first state* of the cluster.
 //! 4. The others learn this from its next response, and fetch the revisions that they lack ([`Adopter::catch_up`]). A
 //!    node that cannot do so starts without data, and fetches a snapshot.
@@ -32,6 +32,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
+use bytes::Bytes;
 use remex_model::{
     ClusterId, ErrorCode, Incarnation, Index, Member, MemberRole, Membership, NodeId, Term,
 };
@@ -46,6 +47,8 @@ pub use self::space::{DiskNeed, available_bytes};
 pub use self::unfinished::Unfinished;
 use super::begin_log;
 use crate::config::timeouts::PeerTimeouts;
+use crate::disk::comparison::COMPARISON;
+pub use crate::disk::comparison::Comparison;
 pub use crate::disk::contents::ADOPTED;
 use crate::disk::data_directory::Directory;
 use crate::disk::file_ops::{add_checksum, replace};
@@ -81,11 +84,19 @@ pub struct Origin {
     pub fingerprint: String,
 }
 
+/// Responds to the other members while a node waits for them.
+pub trait DescribeData: std::fmt::Debug + Send + Sync {
+    /// Describes the data of this member. The question is empty in the first request of a round. Must not block.
+    fn describe(&self, question: &[u8]) -> Bytes;
+}
+
 /// What a member responds to [`Adopter::ask`].
 // Exhaustive: only `remex-migrate` uses it, through a hidden module.
 #[derive(Debug)]
 pub enum Response {
-    /// The node waits for the adoption too.
+    /// The node waits for the adoption too, and has sent the result of [`DescribeData::describe`].
+    Data(Member, Bytes),
+    /// The node waits with a release up to 0.5, which only says how far its log reaches.
     Offer(Member, Offer),
     /// The cluster exists, and lists this node with this incarnation.
     Adopted(Incarnation),
@@ -111,6 +122,7 @@ impl Responses {
             Ok((remote, _)) if remote.cluster != Some(self.cluster) => {
                 Response::Absent("it runs without the data of this cluster".to_owned())
             }
+            Ok((remote, PeerResponse::AdoptedData(data))) => Response::Data(remote.node, data),
             Ok((remote, PeerResponse::Offer(offer))) => Response::Offer(remote.node, offer),
             Ok((_, PeerResponse::Adopted(incarnation))) => Response::Adopted(incarnation),
             Ok((remote, PeerResponse::Error(error))) if error.code == ErrorCode::Conflict => {
@@ -156,6 +168,7 @@ impl Adopter {
     pub fn open(
         config: &Config,
         origin: Origin,
+        data: Arc<dyn DescribeData>,
         sockets: Vec<TcpListener>,
     ) -> Result<Self, OpenError> {
         let Unfinished { directory, identity } = Unfinished::open(config, &origin)?;
@@ -165,7 +178,7 @@ impl Adopter {
             handshake: Handshake::idle(Some(origin.cluster), member),
             security: config.security.clone(),
             timeouts: PeerTimeouts::of(config),
-            offer: origin.offer,
+            data,
             not_yet_seen: Mutex::new(origin.members.iter().map(|(member, _)| member.id).collect()),
             newcomer: Notify::new(),
         });
@@ -178,27 +191,32 @@ impl Adopter {
         Ok(Self { origin, directory, identity, addresses, responder, listeners })
     }
 
-    /// Asks all other members for their offers at the same time.
-    fn send_to_all(&self) -> JoinSet<Reply> {
+    /// Sends a request to several members at the same time.
+    fn send(&self, addresses: &BTreeSet<String>, request: &PeerRequest) -> Responses {
         let mut requests = JoinSet::new();
-        for address in &self.addresses {
+        for address in addresses {
             let local = Arc::clone(&self.responder);
             let address = address.clone();
+            let request = request.clone();
             requests.spawn(async move {
                 let Responder { security, handshake, timeouts, .. } = &*local;
-                let request = PeerRequest::Adopt;
                 let result =
                     send_request(security, handshake, &address, None, &request, timeouts.request)
                         .await;
                 Reply { address, result }
             });
         }
-        requests
+        Responses { cluster: self.origin.cluster, replies: requests }
     }
 
     /// Asks all other members once.
     pub fn ask(&self) -> Responses {
-        Responses { cluster: self.origin.cluster, replies: self.send_to_all() }
+        self.send(&self.addresses, &PeerRequest::Adopt)
+    }
+
+    /// Sends a question to members that have responded with [`Response::Data`].
+    pub fn ask_about_data(&self, addresses: &BTreeSet<String>, question: Bytes) -> Responses {
+        self.send(addresses, &PeerRequest::Compare(question))
     }
 
     /// Returns this node as the other members see it.
@@ -231,20 +249,43 @@ impl Adopter {
     /// This writes to the disk on the thread of the caller. Call it outside of the workers of the runtime, which must keep
     /// responding to the other members.
     pub async fn catch_up(&self, conversion: &mut Conversion) -> io::Result<()> {
+        self.try_running(async |address| catch_up::run(&self.responder, &address, conversion).await)
+            .await
+    }
+
+    /// After [`Response::Adopted`], fetches the comparison on which the creator of the cluster has relied.
+    pub async fn fetch_comparison(&self) -> io::Result<Comparison> {
+        let fetching = self.try_running(async |address| {
+            catch_up::fetch(&self.responder, &address, PeerRequest::Comparison).await
+        });
+        Ok(Comparison::parse(&fetching.await?))
+    }
+
+    /// Calls `attempt` with the address of each member that runs, until it succeeds.
+    async fn try_running<T>(
+        &self,
+        mut attempt: impl AsyncFnMut(String) -> io::Result<T>,
+    ) -> io::Result<T> {
         // A silent member would delay all attempts after it, so those that respond first are tried first.
-        let mut replies = self.send_to_all();
+        let mut responses = self.ask();
         let mut last_error = io::Error::other("no member responds");
-        while let Some(Ok(Reply { address, result })) = replies.join_next().await {
-            // A member that responds with an offer is still waiting itself, and has no first state.
-            if !matches!(result, Ok((_, PeerResponse::Adopted(_)))) {
+        while let Some((address, response)) = responses.receive().await {
+            if !matches!(response, Response::Adopted(_)) {
                 continue;
             }
-            match catch_up::run(&self.responder, &address, conversion).await {
-                Ok(()) => return Ok(()),
+            match attempt(address).await {
+                Ok(result) => return Ok(result),
                 Err(error) => last_error = error,
             }
         }
         Err(last_error)
+    }
+
+    /// Keeps the comparison for `remex doctor`, and for the members that finish later. Blocks the thread.
+    pub fn store_comparison(&self, comparison: &Comparison) -> Result<(), OpenError> {
+        let path = self.directory.path();
+        replace(path, COMPARISON, comparison.to_text().as_bytes())
+            .map_err(|source| OpenError::DataDir { path: path.to_owned(), source })
     }
 
     /// Makes a complete conversion the data of this node. Blocks the thread.

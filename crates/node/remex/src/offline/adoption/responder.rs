@@ -1,8 +1,8 @@
 //! Responds on the peer port while the node waits for the other members of an adoption.
 //!
 //! No replica runs yet, so this small server takes the place of the node's listener. It speaks the usual protocol with
-//! the usual authentication, but serves only one request: it sends the [`Offer`] of this member, which says how far its
-//! log in the other store (etcd) reaches. All other requests are refused in a way that makes their senders retry.
+//! the usual authentication, but only describes the data that this member has in the other
+//! store (etcd). All other requests are refused in a way that makes their senders retry.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -17,7 +17,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
-use super::Offer;
+use super::DescribeData;
 use crate::Security;
 use crate::config::timeouts::PeerTimeouts;
 use crate::peers::protocol::address::AddressCheck;
@@ -42,7 +42,7 @@ pub(super) struct Responder {
     pub(super) handshake: Handshake,
     pub(super) security: Security,
     pub(super) timeouts: PeerTimeouts,
-    pub(super) offer: Offer,
+    pub(super) data: Arc<dyn DescribeData>,
     /// The members that have not asked for the offer yet.
     pub(super) not_yet_seen: Mutex<BTreeSet<NodeId>>,
     /// Is notified when one of them asks. That member has started, so this node can ask for its offer without further waiting.
@@ -117,7 +117,12 @@ impl Responder {
             self.newcomer.notify_one();
         }
         let response = match PeerRequest::decode(request) {
-            Ok(PeerRequest::Adopt) => PeerResponse::Offer(self.offer),
+            // Releases up to 0.5 keep waiting after this response. With an `Offer`, they could create the cluster from
+            // data that was never compared.
+            Ok(PeerRequest::Adopt) => PeerResponse::AdoptedData(self.data.describe(&[])),
+            Ok(PeerRequest::Compare(question)) => {
+                PeerResponse::AdoptedData(self.data.describe(&question))
+            }
             _ => PeerResponse::Error(Error::new(ErrorCode::NotReady, BUSY).retry_after(1000)),
         };
         frame::write(&mut stream, |out| response.encode(out)).await

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use remex_model::Incarnation;
 
 use super::{ADOPTED, Origin};
+use crate::disk::comparison::COMPARISON;
 use crate::disk::data_directory::Directory;
 use crate::disk::file_ops::{if_exists, read_file, remove_file, remove_folder, replace};
 use crate::disk::identity::{Identity, Phase};
@@ -40,6 +41,7 @@ impl Unfinished {
         // Release 0.4 has converted the data in this folder.
         remove_folder(&path.join("import")).map_err(failed)?;
         remove_file(&path.join(FIRST_STATE)).map_err(failed)?;
+        remove_file(&path.join(COMPARISON)).map_err(failed)?;
         // The fingerprint follows the identity. In the other order, a crash between them would pair the old incarnation
         // with the new data.
         replace(path, ADOPTED, origin.fingerprint.as_bytes()).map_err(failed)?;

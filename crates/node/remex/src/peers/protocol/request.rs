@@ -12,6 +12,7 @@
 //!           | 14 take id, u64 cluster, u64 node | 15 move, u64 ms left, u64 node, bytes address
 //!           | 16 report, u64 first second | 17 promote if ready, u64 ms left, u64 node
 //!           | 18 adopt | 23 first state | 24 adopted changes, u64 after, u64 through
+//!           | 26 compare, bytes question | 27 comparison
 //!           | 20 CA, u8 0 create token, u32 seconds
 //!           | 20 CA, u8 1 sign, bytes token, bytes name, hosts, bytes public key
 //!           | 22 take name, bytes name | 25 renew, renewals
@@ -70,6 +71,10 @@ pub(crate) enum PeerRequest {
     Report { since: u64 },
     /// Asks for the progress of an [adoption](crate::offline::adoption), in which the sender takes part.
     Adopt,
+    /// Asks a member that waits for an adoption about its data. `remex-migrate` defines the content.
+    Compare(Bytes),
+    /// Asks for the result of comparing the members of an adoption.
+    Comparison,
     /// Asks for the state on which the members of an adoption have agreed.
     FirstState,
     /// Asks for the first changes after a revision, which the sender lacks for that state.
@@ -175,7 +180,9 @@ impl PeerRequest {
     /// Returns the size of the largest valid response.
     pub(super) fn response_bytes_max(&self) -> usize {
         match self {
-            Self::FirstState | Self::AdoptedChanges { .. } => PAYLOAD_BYTES_MAX,
+            Self::Adopt | Self::Compare(_) | Self::FirstState | Self::AdoptedChanges { .. } => {
+                PAYLOAD_BYTES_MAX
+            }
             _ => HANDSHAKE_BYTES_MAX,
         }
     }
@@ -217,6 +224,11 @@ impl PeerRequest {
                 renewals::encode_proposals(proposals, &mut encoder);
             }
             Self::Adopt => encoder.u8(18),
+            Self::Compare(question) => {
+                encoder.u8(26);
+                encoder.bytes(question);
+            }
+            Self::Comparison => encoder.u8(27),
             Self::FirstState => encoder.u8(23),
             Self::AdoptedChanges { after, through } => {
                 begin(24, after.get());
@@ -269,6 +281,8 @@ impl PeerRequest {
                 Self::Lead { request, ttl_ms }
             }
             18 => Self::Adopt,
+            26 => Self::Compare(decoder.bytes("question")?),
+            27 => Self::Comparison,
             23 => Self::FirstState,
             24 => Self::AdoptedChanges {
                 after: Revision(decoder.u64("last known revision")?),
@@ -346,6 +360,8 @@ mod tests {
         let mut requests = vec![
             PeerRequest::Describe,
             PeerRequest::Adopt,
+            PeerRequest::Compare("question".into()),
+            PeerRequest::Comparison,
             PeerRequest::Renew(vec!["a".into(), "bc".into()]),
             PeerRequest::FirstState,
             PeerRequest::AdoptedChanges { after: Revision(3), through: Revision(8) },

@@ -56,11 +56,11 @@ pub(crate) enum PeerResponse {
     Address { address: String },
     /// The encoded report of a member.
     Report(Bytes),
-    /// The node waits for an adoption with this data.
+    /// A node of a release up to 0.5 waits for an adoption with this data.
     Offer(Offer),
     /// The adoption is complete, and the cluster lists the sender of the request with this incarnation.
     Adopted(Incarnation),
-    /// The encoded first state of an adopted cluster, or some of its changes.
+    /// The encoded data that a request about an adoption has asked for.
     AdoptedData(Bytes),
     /// One result for each requested renewal.
     Renewed(Vec<Renewed>),

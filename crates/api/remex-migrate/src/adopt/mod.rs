@@ -18,6 +18,7 @@
 //! | `rehearse` | `--check` and `--prepare`: the same conversion, while etcd may still run |
 //! | `convert`, `tables` | convert the keys, and the leases and accounts, for both |
 //! | `compare` | reads the result of a rehearsal back |
+//! | `peer_hashes` | compares the running members of etcd in a rehearsal |
 //! | `outdated` | makes sure that neither store serves data that the other one has superseded |
 //!
 //! Invariant: the content of `member/` never changes, so the operator can go back to etcd.
@@ -27,6 +28,7 @@ mod compare;
 mod convert;
 mod majority;
 mod outdated;
+mod peer_hashes;
 mod progress;
 mod rehearse;
 mod round;

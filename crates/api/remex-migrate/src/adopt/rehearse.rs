@@ -24,7 +24,7 @@ use remex_model::{MemberRole, Revision};
 
 use super::convert::Converter;
 use super::progress::Progress;
-use super::{Adoption, DATABASE, FOLDER, Found, agreement, compare};
+use super::{Adoption, DATABASE, FOLDER, Found, agreement, compare, peer_hashes};
 use crate::Failure;
 use crate::import::{EtcdMember, EtcdSnapshot};
 
@@ -223,7 +223,34 @@ impl Run<'_> {
         lines.extend(adoption.check_accounts(&etcd, self.accepts_account_loss)?);
         adoption.check_state(&etcd, &self.node)?;
         lines.extend(self.check_certificate(&origin)?);
+        lines.extend(self.compare_members(&origin, is_running)?);
         Ok(Source { origin, etcd, lines })
+    }
+
+    /// Fails if this member seems to have wrong data. Returns lines that say what was compared.
+    fn compare_members(&self, origin: &Origin, is_running: bool) -> Result<Vec<String>, Failure> {
+        if origin.members.len() == 1 {
+            return Ok(vec!["etcd has no other member to compare the data with".to_owned()]);
+        }
+        // The directory may also be a copy, whose check must not contact the real cluster.
+        if !is_running {
+            return Ok(vec![
+                "etcd does not run here, so only the swap will compare the members".to_owned(),
+            ]);
+        }
+        let compared =
+            peer_hashes::compare(origin, self.node.security.tls.as_deref(), &self.progress);
+        let mut report = compared.map_err(|error| self.adoption.not_converted(&error))?;
+        if report.is_suspect {
+            return Err(self.adoption.refuse(report.lines.join(", and ")).remedy(
+                "keep running etcd, and run this command on the other members; if it succeeds on a \
+                 majority, replace this member in etcd, or let the swap give it their data",
+            ));
+        }
+        report
+            .lines
+            .push("only the swap will compare the leases and accounts of the members".to_owned());
+        Ok(report.lines)
     }
 
     /// Reads the files of a running etcd, in up to [`ATTEMPTS`] attempts.
@@ -337,7 +364,7 @@ fn describe_result(conversion: &Conversion, etcd: &EtcdSnapshot) -> String {
         _ => format!("the history from the revision {oldest} on"),
     };
     format!(
-        "Remex will adopt {} at the revision {}, {history}, {}, {} and {}; the converted data equals that of etcd",
+        "Remex will adopt {} at the revision {}, {history}, {}, {} and {}; the converted data equals the files of this member in the current keys, leases, accounts and members",
         counted(etcd.keys(), "key"),
         conversion.revision(),
         counted(tables.leases.len() as u64, "lease"),

@@ -1,0 +1,152 @@
+//! Compares the running members of etcd before a swap, by the hashes that etcd computes for its own corruption check.
+//!
+//! Each member serves its hash on its peer port, for which the options of a member have the credentials. The hash covers
+//! the keys and their history, but no leases or accounts. It is comparable only between members with the same compaction.
+
+use std::io;
+use std::time::Duration;
+
+use remex::offline::adoption::Origin;
+use remex_model::{ClusterId, Member, MemberRole};
+use remex_tls::{NodeTls, Stream, connect_tcp};
+use serde_json::Value;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+use super::progress::Progress;
+
+/// Time limit for one hash, for which etcd reads its whole database.
+const TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Time for the other members to apply the revision that this one has.
+const APPLY_TIME: Duration = Duration::from_millis(300);
+
+const RESPONSE_BYTES_MAX: u64 = 64 * 1024;
+
+/// Asks for the hash at the current revision.
+const CURRENT: i64 = 0;
+
+/// The result of the comparison.
+#[derive(Debug, Default)]
+pub(super) struct PeerReport {
+    /// What was compared with each member, or why nothing was.
+    pub(super) lines: Vec<String>,
+    /// Whether a voter has other data than this member, and no majority has the same.
+    pub(super) is_suspect: bool,
+}
+
+struct EtcdHash {
+    revision: i64,
+    compacted: i64,
+    value: u64,
+}
+
+/// Sends requests to the peer ports of etcd.
+struct Peers<'a> {
+    cluster: ClusterId,
+    tls: Option<&'a NodeTls>,
+}
+
+/// Compares this member with all others. Blocks the thread.
+pub(super) fn compare(
+    origin: &Origin,
+    tls: Option<&NodeTls>,
+    progress: &Progress,
+) -> io::Result<PeerReport> {
+    progress.say("asking the members of etcd for the hashes of their keys");
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    runtime.block_on(Peers { cluster: origin.cluster, tls }.compare(origin, progress))
+}
+
+impl Peers<'_> {
+    async fn compare(&self, origin: &Origin, progress: &Progress) -> io::Result<PeerReport> {
+        let mut report = PeerReport::default();
+        let listed = origin.members.iter().find(|(member, _)| member.id == origin.id);
+        let (own_member, own_role) = listed.expect("the members include this one");
+        let own = match self.fetch(own_member, CURRENT).await {
+            Ok(own) => own,
+            Err(error) => {
+                report.lines.push(format!(
+                    "no other member was compared, because this one has sent no hash: {error}"
+                ));
+                return Ok(report);
+            }
+        };
+        tokio::time::sleep(APPLY_TIME).await;
+        let subject = format!(
+            "etcd's hash of the keys and their history up to the revision {}",
+            own.revision
+        );
+        let mut equal_voters = usize::from(*own_role == MemberRole::Voter);
+        let mut has_differing_voter = false;
+        // One after the other, so that only one member is busy with this at a time.
+        for (member, role) in origin.members.iter().filter(|(member, _)| member.id != origin.id) {
+            progress.check_canceled()?;
+            let is_voter = *role == MemberRole::Voter;
+            let name = if member.name.is_empty() { &member.peer_address } else { &member.name };
+            report.lines.push(match self.has_same_hash(member, &own).await {
+                Ok(true) => {
+                    equal_voters += usize::from(is_voter);
+                    format!("{name} agrees with this member in {subject}")
+                }
+                Ok(false) => {
+                    has_differing_voter |= is_voter;
+                    format!("{name} differs from this member in {subject}")
+                }
+                Err(error) => format!("{name} was not compared: {error}"),
+            });
+        }
+        let voters = origin.members.iter().filter(|(_, role)| *role == MemberRole::Voter).count();
+        report.is_suspect = has_differing_voter && equal_voters <= voters / 2;
+        Ok(report)
+    }
+
+    async fn has_same_hash(&self, member: &Member, own: &EtcdHash) -> io::Result<bool> {
+        // etcd refuses the number of the revision at which it has compacted, even if that is its current one.
+        let wanted = if own.revision > own.compacted { own.revision } else { CURRENT };
+        let other = self.fetch(member, wanted).await?;
+        if other.revision != own.revision || other.compacted != own.compacted {
+            return Err(io::Error::other("its history begins or ends at another revision"));
+        }
+        Ok(other.value == own.value)
+    }
+
+    async fn fetch(&self, member: &Member, revision: i64) -> io::Result<EtcdHash> {
+        let sending = self.send(&member.peer_address, revision);
+        let response = tokio::time::timeout(TIMEOUT, sending).await??;
+        let response = String::from_utf8_lossy(&response);
+        self.parse(&response, revision).ok_or_else(|| {
+            io::Error::other("it lacks the revision, or does not run an etcd of this cluster")
+        })
+    }
+
+    async fn send(&self, address: &str, revision: i64) -> io::Result<Vec<u8>> {
+        let socket = connect_tcp(&*remex_tls::dns::resolve(address).await?).await?;
+        let mut stream: Stream = match self.tls {
+            Some(tls) => tls.connect_peer(socket).await?.0,
+            None => socket.into(),
+        };
+        let body = format!(r#"{{"revision":{revision}}}"#);
+        // In HTTP/1.0, the response has no chunks, and ends with the connection.
+        let request =
+            format!("GET /members/hashkv HTTP/1.0\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+        stream.write_all(request.as_bytes()).await?;
+        stream.flush().await?;
+        let mut response = Vec::new();
+        stream.take(RESPONSE_BYTES_MAX).read_to_end(&mut response).await?;
+        Ok(response)
+    }
+
+    fn parse(&self, response: &str, wanted: i64) -> Option<EtcdHash> {
+        let (head, body) = response.split_once("\r\n\r\n")?;
+        let cluster = format!("x-etcd-cluster-id: {:x}", self.cluster.get());
+        head.lines().find(|line| line.eq_ignore_ascii_case(&cluster))?;
+        let body: Value = serde_json::from_str(body).ok()?;
+        let current = body["header"]["revision"].as_i64()?;
+        Some(EtcdHash {
+            revision: if wanted == CURRENT { current } else { wanted },
+            // etcd omits a field with the value 0.
+            compacted: body["compact_revision"].as_i64().unwrap_or(0),
+            value: body["hash"].as_u64()?,
+        })
+    }
+}

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::dialects::adopt::Members;
 
 impl Members {
-    fn rehearse(&self, at: usize, option: &str) -> CommandOutput {
+    pub(super) fn rehearse(&self, at: usize, option: &str) -> CommandOutput {
         let line = format!("as etcd {}", self.line(at, option));
         self.sandbox.run(&line.split_whitespace().collect::<Vec<_>>())
     }
@@ -26,7 +26,7 @@ impl Members {
     }
 
     /// Makes etcd write its database, which these members otherwise do only once an hour.
-    fn commit(&self, at: usize) {
+    pub(super) fn commit(&self, at: usize) {
         self.read(at, "");
         self.etcdctl(at, &format!("snapshot save {}", self.path("saved").display()));
     }
@@ -36,14 +36,14 @@ impl Members {
         self.start_remex(at, "--adopt");
     }
 
-    fn write(&self, at: usize, lines: &[&str]) {
+    pub(super) fn write(&self, at: usize, lines: &[&str]) {
         for line in lines {
             self.etcdctl(at, line);
         }
     }
 
     /// Returns the keys at each revision, or `None` where etcd's API has no history.
-    fn history(&self, at: usize) -> Vec<Option<Value>> {
+    pub(super) fn history(&self, at: usize) -> Vec<Option<Value>> {
         let newest = self.read(at, "")["header"]["revision"].as_u64().unwrap();
         let read = |revision| match self
             .try_etcdctl(at, &format!("get / --prefix -w json --rev={revision}"))
@@ -55,11 +55,11 @@ impl Members {
         (1..=newest).map(read).collect()
     }
 
-    fn log(&mut self, at: usize) -> String {
+    pub(super) fn log(&mut self, at: usize) -> String {
         self.sandbox.stderr(self.processes[at])
     }
 
-    fn remex(&self, at: usize, line: &str) -> CommandOutput {
+    pub(super) fn remex(&self, at: usize, line: &str) -> CommandOutput {
         let line = format!("{line} -e http://{}", self.addresses[at][0]);
         self.sandbox.run(&line.split_whitespace().collect::<Vec<_>>())
     }

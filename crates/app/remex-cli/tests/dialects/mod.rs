@@ -9,6 +9,7 @@ mod accounts;
 mod across;
 mod admission;
 mod adopt;
+mod adopt_damaged;
 mod adopt_members;
 mod adopt_prepared;
 mod advice;

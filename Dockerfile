@@ -1,7 +1,7 @@
 # syntax=docker/dockerfile:1
 #
 # The image of a node. Build it with BuildKit or Podman: docker build -t remex . See docs/how-to/deploy/docker.md.
-# With --target etcd, the image takes the place of etcd's, for example under kubeadm. See docs/how-to/move-from-etcd.md.
+# With --target etcd, the image takes the place of etcd's, for example under kubeadm. See docs/how-to/move-kubeadm-from-etcd.md.
 #
 # The base image contains the C libraries that the program needs, and the package ca-certificates for
 # backups to S3, but no shell. All stages use the same Debian release, so that the C library of the base

@@ -6,7 +6,7 @@
 | `images` | builds images from local programs, so that nothing is pulled |
 | `kubeadm` | `start_cluster` gives a judge three control planes with stacked etcd |
 | `single` | `start_single_node` gives a judge one control plane, with Remex as its external etcd |
-| `move` | runs the commands of docs/how-to/move-from-etcd.md on them |
+| `move` | runs the commands of docs/how-to/move-kubeadm-from-etcd.md on them |
 | `shop` | an application whose pods show whether the cluster works |
 
 Never start a kubelet or containerd except through `node`. Without its isolation, they change the settings,

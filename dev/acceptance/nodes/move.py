@@ -1,4 +1,4 @@
-"""The steps of docs/how-to/move-from-etcd.md for kubeadm. Each command comes from that page.
+"""The steps of docs/how-to/move-kubeadm-from-etcd.md. Each command comes from that page.
 
 A judge that only needs a cluster on Remex calls `Move(cluster).move_to_remex()`.
 """
@@ -28,7 +28,7 @@ class Move:
     def __init__(self, cluster: KubeadmCluster) -> None:
         self._cluster = cluster
         values = {"REGISTRY": REGISTRY, "registry.k8s.io": images.KUBERNETES_REGISTRY}
-        self._guide = Guide("move-from-etcd.md", {**values, "3.6.5": cluster.etcd_version})
+        self._guide = Guide("move-kubeadm-from-etcd.md", {**values, "3.6.5": cluster.etcd_version})
         self._preamble = self._guide.find_block("export ETCDCTL_CACERT")
         self._etcd_config = self._read_kubeadm_config()
 

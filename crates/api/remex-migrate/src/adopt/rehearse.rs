@@ -244,7 +244,8 @@ impl Run<'_> {
         if report.is_suspect {
             return Err(self.adoption.refuse(report.lines.join(", and ")).remedy(
                 "keep running etcd, and run this command on the other members; if it succeeds on a \
-                 majority, replace this member in etcd, or let the swap give it their data",
+                 majority, replace this member in etcd, or let the swap give it their data; otherwise, \
+                 save a snapshot of each member, and restore the right one on all",
             ));
         }
         report

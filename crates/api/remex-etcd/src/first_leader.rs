@@ -3,16 +3,11 @@
 //! Clients end their watches after that error. etcd never sends it at a start, because it serves only after its first
 //! election. Remex opens its ports earlier, so that an operator can ask a waiting node for the reason.
 
-use std::sync::Weak;
 use std::time::Duration;
 
 use tokio::sync::watch;
 
-use crate::api::Api;
 use crate::status::{Code, Status};
-
-/// Pause between two checks for a leader.
-const PAUSE: Duration = Duration::from_millis(20);
 
 /// Clients retry after this status, also on another member, and resume their watches.
 const STARTING: Status =
@@ -25,17 +20,8 @@ pub(crate) struct FirstLeader {
 }
 
 impl FirstLeader {
-    /// Runs until the node has its first leader, or stops.
-    pub(crate) async fn find(api: Weak<Api>) {
-        while let Some(api) = api.upgrade() {
-            if api.admin().leader().is_some() && api.admin().served_cluster().is_some() {
-                api.first_leader.is_found.send_replace(true);
-                return;
-            }
-            // The task must not keep a stopped node in memory.
-            drop(api);
-            tokio::time::sleep(PAUSE).await;
-        }
+    pub(crate) fn set_found(&self) {
+        self.is_found.send_replace(true);
     }
 
     pub(crate) fn is_found(&self) -> bool {

@@ -23,7 +23,8 @@ mod streaming;
 mod table;
 mod unary;
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use remex_model::auth::Need;
 use remex_model::{AlarmKind, Limits};
@@ -34,9 +35,11 @@ use self::table::{RPCS, Rpc};
 use crate::api::{Api, Options};
 use crate::context::Context;
 use crate::database::WriteDatabase;
-use crate::first_leader::FirstLeader;
 use crate::space;
 use crate::status::Status;
+
+/// Pause between two checks whether a starting node has a leader.
+const LEADER_PAUSE: Duration = Duration::from_millis(20);
 
 /// Returns the protocols that serve etcd's API on a listener of `server`.
 pub fn protocols(
@@ -46,11 +49,24 @@ pub fn protocols(
 ) -> Vec<Arc<dyn Protocol>> {
     let api = Arc::new(Api::new(Arc::clone(server), options, RPCS.len(), Some(write_database)));
     server.add_metrics(Arc::downgrade(&api));
-    tokio::spawn(FirstLeader::find(Arc::downgrade(&api)));
+    tokio::spawn(find_first_leader(Arc::downgrade(&api)));
     if api.options.quota_bytes.is_some() {
         tokio::spawn(space::watch_quota(Arc::downgrade(&api)));
     }
     vec![Arc::new(grpc::Grpc::new(Arc::clone(&api))), Arc::new(gateway::Gateway::new(api))]
+}
+
+/// Runs until the node has its data and its first leader, or stops.
+async fn find_first_leader(api: Weak<Api>) {
+    while let Some(api) = api.upgrade() {
+        if api.admin().leader().is_some() && api.admin().served_cluster().is_some() {
+            api.first_leader.set_found();
+            return;
+        }
+        // The task must not keep a stopped node in memory.
+        drop(api);
+        tokio::time::sleep(LEADER_PAUSE).await;
+    }
 }
 
 /// Returns the class of a request. The transport itself reserves the memory and checks the credentials, because etcd has

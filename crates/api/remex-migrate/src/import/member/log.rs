@@ -212,7 +212,7 @@ impl Log {
             self.complete_after = previous_index;
         }
         self.last = Position { term: entry.term, index: entry.index };
-        self.outline.add(&entry);
+        self.outline.add(entry.term, entry.index, &entry.data);
         if writes_old_key(&entry.data) {
             self.last_old_write = entry.index;
         }

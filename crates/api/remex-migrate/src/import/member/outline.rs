@@ -5,11 +5,11 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use prost::Message;
 use remex_etcd::proto::{LeaseGrantRequest, LeaseId};
 
 use super::account_change::AccountChange;
-use super::log::{Entry, MEMBERSHIP_CHANGE, Position};
 use crate::import::snapshot::sums::mix;
 
 /// Leases are compared in groups, so that a message has a bounded size, and a new lease excludes only few others.
@@ -29,11 +29,17 @@ struct TableRequest {
     account_change: Option<AccountChange>,
 }
 
+/// The first known entry of a term.
+#[derive(Debug)]
+struct TermStart {
+    term: u64,
+    index: u64,
+}
+
 /// Gets all entries in the order of the files. Refused and replaced entries count too, which only makes a comparison smaller.
 #[derive(Debug, Default)]
 pub(super) struct LogOutline {
-    /// The first known entry of each term.
-    term_starts: Vec<Position>,
+    term_starts: Vec<TermStart>,
     /// The highest index of an entry about each group of leases.
     pub(super) leases_touched: BTreeMap<u64, u64>,
     /// The highest index of an entry about users or roles.
@@ -41,33 +47,30 @@ pub(super) struct LogOutline {
 }
 
 impl LogOutline {
-    pub(super) fn add(&mut self, entry: &Entry) {
+    pub(super) fn add(&mut self, term: u64, index: u64, data: &Bytes) {
         // An index that comes again replaces the entries from there on.
-        let unreplaced = self.term_starts.partition_point(|start| start.index < entry.index);
+        let unreplaced = self.term_starts.partition_point(|start| start.index < index);
         self.term_starts.truncate(unreplaced);
-        if self.term_starts.last().is_none_or(|start| start.term != entry.term) {
-            self.term_starts.push(Position { term: entry.term, index: entry.index });
+        if self.term_starts.last().is_none_or(|start| start.term != term) {
+            self.term_starts.push(TermStart { term, index });
         }
-        if entry.kind == MEMBERSHIP_CHANGE {
-            return;
-        }
-        // A request of the API v2 has other types under these tags.
-        let Ok(request) = TableRequest::decode(entry.data.clone()) else { return };
+        // A change of members has none of these tags, and a request of the API v2 has other types under them.
+        let Ok(request) = TableRequest::decode(data.clone()) else { return };
         let granted = request.grant.map(|lease| lease.id);
         let revoked = request.revoke.map(|lease| lease.id);
         if let Some(id) = granted.or(revoked) {
             let touched = self.leases_touched.entry(lease_group(id)).or_default();
-            *touched = entry.index.max(*touched);
+            *touched = index.max(*touched);
         }
         if request.account_change.is_some() {
-            self.accounts_touched = self.accounts_touched.max(entry.index);
+            self.accounts_touched = self.accounts_touched.max(index);
         }
     }
 
     /// Returns the index of the last entry of each term, for a log that has all entries between these two.
-    pub(super) fn list_term_ends(&self, complete_after: u64, last: Position) -> BTreeMap<u64, u64> {
-        let mut ends = BTreeMap::from([(last.term, last.index)]);
-        let mut end = last.index;
+    pub(super) fn list_term_ends(&self, complete_after: u64, last: u64) -> BTreeMap<u64, u64> {
+        let mut ends = BTreeMap::new();
+        let mut end = last;
         for start in self.term_starts.iter().rev() {
             if end <= complete_after {
                 break;

@@ -99,7 +99,7 @@ impl DataSummary {
                 .insert(crc32c(&user.name), PasswordSum { salt: crc32c(salt), rest: crc32c(rest) });
         }
         Self {
-            term_ends: log.outline.list_term_ends(log.complete_after, log.last),
+            term_ends: log.outline.list_term_ends(log.complete_after, log.last.index),
             applied: log.applied,
             writing_entries: state.writing_entries.clone(),
             revisions: Span { from: state.first_summed, through: state.revision },

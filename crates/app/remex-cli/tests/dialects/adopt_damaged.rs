@@ -11,6 +11,8 @@ use crate::dialects::adopt::Members;
 fn start(count: usize) -> Members {
     let members = Members::start(count, "");
     members.write(0, &["user add annabel:a", "put /a former=1", "put /a current=1"]);
+    // For etcd 3.5, the replay would repeat a damaged last write, and the difference would be in the revision.
+    members.write(0, &["put /last 1"]);
     (0..count).for_each(|at| members.commit(at));
     members
 }

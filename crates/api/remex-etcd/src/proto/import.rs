@@ -8,6 +8,7 @@ message! { PrepareImportRequest
     2 value_bytes_max: uint64,
     3 entry_bytes_max: uint64,
     4 replace: bool,
+    5 dry_run: bool,
 }
 
 message! { PrepareImportResponse

@@ -31,6 +31,9 @@ pub(crate) async fn prepare(
         return Err(mirror.refusal().into());
     }
     check_limits(context, &request)?;
+    if request.dry_run {
+        return Ok(PrepareImportResponse::default());
+    }
     let mut revision = context.admin().revision();
     if !page.items.is_empty() {
         if !request.replace {

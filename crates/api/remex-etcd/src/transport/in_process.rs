@@ -15,7 +15,7 @@ use crate::proto::method::Method;
 use crate::status::{Code, Status};
 
 /// A client with the permissions of the node itself. It has no streams, and no RPCs with long responses.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct InProcess(Arc<Api>);
 
 impl InProcess {

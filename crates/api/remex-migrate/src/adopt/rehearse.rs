@@ -34,6 +34,9 @@ const ATTEMPTS: usize = 3;
 /// Longer than etcd needs by default to commit its database.
 const PAUSE: Duration = Duration::from_millis(500);
 
+const SKIPPED_ENTRY: &str = "the log has a request whose effect only etcd knows, and this run has \
+    taken it for refused; the swap does not, so write any key before you stop etcd";
+
 /// What happens to the converted data.
 // Exhaustive: the data either stays or does not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -219,6 +222,9 @@ impl Run<'_> {
         let mut lines = describe_members(&origin);
         if let Some(loss) = loss {
             lines.push(loss.to_owned());
+        }
+        if etcd.has_skipped_entry {
+            lines.push(SKIPPED_ENTRY.to_owned());
         }
         lines.extend(adoption.check_accounts(&etcd, self.accepts_account_loss)?);
         adoption.check_state(&etcd, &self.node)?;

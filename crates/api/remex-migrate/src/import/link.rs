@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use remex_etcd::InProcess;
 use remex_etcd::client::{Client, Receiver, Sender, Traffic};
-use remex_etcd::proto::method::{AUTHENTICATE, Method};
-use remex_etcd::proto::{AuthenticateRequest, Message};
+use remex_etcd::proto::method::{AUTHENTICATE, MIRROR_KEYS, Method};
+use remex_etcd::proto::{AuthenticateRequest, Message, MirrorKeysRequest, MirrorKeysResponse};
 use remex_etcd::{Code, Status};
 use remex_model::{Admin, Service};
 use remex_tls::{ClientTls, dns};
@@ -18,11 +19,23 @@ pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// A request fails once its connection has been silent for this time.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 
+const SILENT: Status = Status::fixed(Code::Unavailable, "the server does not respond");
+
 /// A connection that receives less is silent, apart from its pings.
 const PROGRESS_BYTES_MIN: u64 = 4096;
 
 /// The changes that can wait here while the importer is busy. Further ones wait in etcd, where a compaction can end the watch.
 const STREAM_WINDOW_BYTES: u32 = 32 << 20;
+
+/// Limits for the size of a step with several changes.
+const STEP_BYTES_MIN: usize = 32 << 10;
+const STEP_BYTES_MAX: usize = 512 << 10;
+
+/// Steps grow while they take less time, and shrink at twice this time. By default, a node gives a request 5 s, including its upload.
+const STEP_TIME: Duration = Duration::from_millis(1500);
+
+/// A connection is silent during an upload, so each part of this size extends the timeout by a second.
+const UPLOAD_BYTES_PER_SECOND: u64 = 32 << 10;
 
 /// Time for which [`Link::call`] repeats a request.
 pub(super) const RETRY_TIME: Duration = Duration::from_secs(20);
@@ -46,7 +59,7 @@ impl std::fmt::Debug for Credentials {
 }
 
 /// The connection to a cluster. After a failure, it uses the next member.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Link {
     /// `host:port` and the TLS of each member. The first one is in use.
     members: Vec<(String, Option<ClientTls>)>,
@@ -55,6 +68,8 @@ pub struct Link {
     in_process: Option<InProcess>,
     /// Counts for all connections of the link.
     pub(super) traffic: Traffic,
+    /// The size of a request that the connection can carry in time.
+    pub(super) step_bytes: usize,
 }
 
 impl Link {
@@ -80,13 +95,24 @@ impl Link {
         members: Vec<(String, Option<ClientTls>)>,
         credentials: Credentials,
     ) -> Self {
-        Self { members, credentials, client: None, in_process: None, traffic: Traffic::default() }
+        Self {
+            members,
+            credentials,
+            client: None,
+            in_process: None,
+            traffic: Traffic::default(),
+            step_bytes: STEP_BYTES_MIN,
+        }
     }
 
     /// Returns the link to a node in this process, as the target of an import.
     pub fn in_process(service: Arc<dyn Service>, admin: Arc<dyn Admin>) -> Self {
         let in_process = Some(InProcess::new(service, admin));
-        Self { in_process, ..Self::unconnected(Vec::new(), Credentials::None) }
+        Self {
+            in_process,
+            step_bytes: STEP_BYTES_MAX,
+            ..Self::unconnected(Vec::new(), Credentials::None)
+        }
     }
 
     /// Returns `host:port` of each member.
@@ -121,7 +147,12 @@ impl Link {
             return node.call(method, request).await;
         }
         let client = self.client().await?;
-        match in_time(&self.traffic, client.call(method, request)).await {
+        let bytes = request.encoded_len();
+        let limit = REQUEST_TIMEOUT + Duration::from_secs(bytes as u64 / UPLOAD_BYTES_PER_SECOND);
+        let began = Instant::now();
+        let response = until_silence(&self.traffic, limit, client.call(method, request)).await;
+        self.fit_steps(bytes, began.elapsed());
+        match response.unwrap_or(Err(SILENT)) {
             // A new connection would make a mirror compare all keys, whenever its token expires.
             Err(status) if self.needs_new_token(&status) => {
                 let client = self.client.insert(self.authenticate(client).await?);
@@ -129,6 +160,22 @@ impl Link {
             }
             result => result,
         }
+    }
+
+    fn fit_steps(&mut self, request_bytes: usize, took: Duration) {
+        if took > 2 * STEP_TIME {
+            self.step_bytes = STEP_BYTES_MIN.max(self.step_bytes / 2);
+        } else if took < STEP_TIME && 2 * request_bytes > self.step_bytes {
+            self.step_bytes = STEP_BYTES_MAX.min(2 * request_bytes);
+        }
+    }
+
+    /// Returns a page of the keys of Remex, which limits it by its size.
+    pub(super) async fn read_keys_after(
+        &mut self,
+        after: Bytes,
+    ) -> Result<MirrorKeysResponse, Status> {
+        self.call(MIRROR_KEYS, &MirrorKeysRequest { after }).await
     }
 
     /// Opens a stream, and sends its first request.
@@ -218,8 +265,7 @@ pub(super) async fn in_time<T>(
     traffic: &Traffic,
     response: impl Future<Output = Result<T, Status>>,
 ) -> Result<T, Status> {
-    let late = Status::fixed(Code::Unavailable, "the server does not respond");
-    until_silence(traffic, REQUEST_TIMEOUT, response).await.unwrap_or(Err(late))
+    until_silence(traffic, REQUEST_TIMEOUT, response).await.unwrap_or(Err(SILENT))
 }
 
 /// Waits for a future as long as data arrives in each `interval`. On a narrow link, a response can take any time.

@@ -24,15 +24,15 @@ mod users;
 
 use std::io::{self, Write};
 
-use remex_etcd::Status;
-use remex_etcd::proto::Empty;
-use remex_etcd::proto::method::{AUTH_ENABLE, SNAPSHOT};
+use remex_etcd::proto::method::{AUTH_ENABLE, PREPARE_IMPORT, SNAPSHOT};
+use remex_etcd::proto::{Empty, PrepareImportRequest};
+use remex_etcd::{Code, Status};
 
 use self::accounts::Accounts;
 use self::follower::Follower;
 pub use self::kept::KeptAccounts;
-use self::link::in_time;
 pub use self::link::{Credentials, Link};
+use self::link::{RETRY_PAUSE, in_time};
 pub(crate) use self::member::DataSummary;
 pub use self::member::EtcdMember;
 pub use self::mirror::in_node::{NodeImporter, ProgressLog};
@@ -44,6 +44,9 @@ pub use self::users::ImportedAccounts;
 
 /// Number of revisions that Remex skips at the end, because etcd may have used them after the last copied one.
 const REVISION_MARGIN: i64 = remex_model::Import::REVISION_MARGIN.cast_signed();
+
+/// etcd cannot continue a snapshot, so each attempt transfers all of it.
+const DOWNLOAD_ATTEMPTS: usize = 4;
 
 /// Why an import has failed.
 #[derive(Debug, thiserror::Error)]
@@ -65,7 +68,7 @@ pub enum Error {
     #[error("the lease {0} has a negative id, which Remex does not support")]
     NegativeLease(i64),
     /// The URLs lead to different clusters, or etcd was restored.
-    #[error("etcd responded with another cluster id or an older revision than before")]
+    #[error("etcd responded with another cluster id, an older revision or other keys than before")]
     OtherCluster,
     /// The import could not extend the leases in time.
     #[error("the import has paused so long that leases may have expired in Remex")]
@@ -230,11 +233,52 @@ impl EtcdSnapshot {
     }
 }
 
+/// Checks that a cluster, or without one a new directory, can store the keys and leases of a snapshot. It changes no key.
+///
+/// # Errors
+/// Fails if the cluster is read-only, if its limits are too low, or if a lease has a negative id.
+pub async fn check_target(
+    snapshot: &EtcdSnapshot,
+    cluster: Option<&mut Link>,
+    dry_run: bool,
+) -> Result<(), Error> {
+    if let Some(id) = snapshot.find_negative_lease() {
+        return Err(Error::NegativeLease(id));
+    }
+    let Some(cluster) = cluster else { return Ok(()) };
+    match cluster.call(PREPARE_IMPORT, &PrepareImportRequest { dry_run, ..snapshot.needs() }).await
+    {
+        Err(status) if status.code() != Code::AlreadyExists => Err(Error::Target(status)),
+        _ => Ok(()),
+    }
+}
+
 /// Saves a snapshot of a running etcd in a temporary file without a name, and checks it.
 ///
 /// # Errors
 /// Fails if the user of the link is not root, or if the temporary directory is full.
 pub async fn download(
+    source: &mut Link,
+    progress: &dyn Fn(Progress),
+) -> Result<EtcdSnapshot, Error> {
+    for _ in 1..DOWNLOAD_ATTEMPTS {
+        let before = source.traffic.received_bytes();
+        match download_once(source, progress).await {
+            // A server that has sent nothing is probably no etcd.
+            Err(Error::Source(status))
+                if source.is_temporary(&status) && source.traffic.received_bytes() > before =>
+            {
+                progress(Progress::Waiting(status.message().to_owned()))
+            }
+            result => return result,
+        }
+        source.disconnect();
+        tokio::time::sleep(RETRY_PAUSE).await;
+    }
+    download_once(source, progress).await
+}
+
+async fn download_once(
     source: &mut Link,
     progress: &dyn Fn(Progress),
 ) -> Result<EtcdSnapshot, Error> {

@@ -7,16 +7,16 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use prost::Message;
-use remex_etcd::Status;
 use remex_etcd::proto::method::{COMPACT, IMPORT, LEASE_LEASES, PREPARE_IMPORT};
 use remex_etcd::proto::{
     CompactionRequest, Empty, ImportRequest, KeyValue, LeaseTimeToLiveResponse, MirrorReport,
     PrepareImportRequest,
 };
+use remex_etcd::{Code, Status};
 use remex_model::Import;
 use tokio::time::Instant;
 
-use super::follower::{Destination, Follower};
+use super::follower::{Destination, Follower, check_keys};
 use super::link::Link;
 use super::snapshot::{EtcdSnapshot, TTL_MIN_S};
 use super::source::ChangeStream;
@@ -28,9 +28,6 @@ const HOLD_S: i64 = 120;
 
 /// Interval at which the import extends all leases.
 const EXTENSION_INTERVAL: Duration = Duration::from_secs(20);
-
-/// A step with several revisions, or with keys of a copy, ends at this size.
-pub(super) const STEP_BYTES: usize = 512 * 1024;
 
 /// Maximum size of an encoded lease.
 const LEASE_BYTES_MAX: usize = 32;
@@ -51,6 +48,8 @@ pub(super) struct Target {
     pub(super) snapshot_revision: i64,
     /// Remex has all changes of etcd up to this revision.
     pub(super) position: i64,
+    /// The revision that Remex has if no other client has written since the copy.
+    own_revision: i64,
     request_bytes_max: usize,
     extended: Instant,
 }
@@ -65,6 +64,7 @@ impl Target {
             keys: 0,
             snapshot_revision: 0,
             position: 0,
+            own_revision: 0,
             request_bytes_max: 0,
             extended,
         }
@@ -96,6 +96,7 @@ impl Target {
         } else {
             self.copy_keys(snapshot, revision, progress).await?;
         }
+        self.own_revision = self.revision;
         progress(Progress::Copying { keys: snapshot.keys(), total: snapshot.keys() });
         Ok(())
     }
@@ -231,8 +232,15 @@ impl Target {
         revision: i64,
         is_copy: bool,
     ) -> Result<(), Error> {
-        let changes = std::mem::take(step).encoded.into();
-        self.write(ImportRequest { revision, is_copy, changes, ..ImportRequest::default() }).await
+        let Changes { encoded, largest_bytes, .. } = std::mem::take(step);
+        let request = ImportRequest {
+            revision,
+            is_copy,
+            changes: encoded.into(),
+            ..ImportRequest::default()
+        };
+        let result = self.write(request).await;
+        result.map_err(|error| explain_size(error, largest_bytes, self.request_bytes_max as u64))
     }
 
     async fn write(&mut self, mut request: ImportRequest) -> Result<(), Error> {
@@ -243,11 +251,19 @@ impl Target {
     }
 
     fn step_bytes(&self) -> usize {
-        STEP_BYTES.min(self.request_bytes_max)
+        self.link.step_bytes.min(self.request_bytes_max)
     }
 }
 
 impl Destination for Target {
+    fn link(&mut self) -> &mut Link {
+        &mut self.link
+    }
+
+    fn has_operator(&self) -> bool {
+        true
+    }
+
     fn position(&self) -> i64 {
         self.position
     }
@@ -263,8 +279,20 @@ impl Destination for Target {
 
     async fn resume(follower: &mut Follower<'_, Self>) -> Result<ChangeStream, Error> {
         follower.leases.known = follower.destination.leases.keys().copied().collect();
+        let is_reconnected = follower.reports.next.cluster_id != 0;
         follower.read_revision().await?;
         follower.reports.clear_problem(&mut follower.destination).await?;
+        if is_reconnected {
+            match Box::pin(check_keys(follower)).await {
+                // The watch finds the compaction too, and all keys are then replaced.
+                Err(Error::Source(status)) if status == Status::COMPACTED => {}
+                // Release 0.4 cannot show its keys in pages.
+                Err(Error::Target(status)) if status.code() == Code::Unimplemented => {
+                    return Box::pin(Self::copy_again(follower, 0)).await;
+                }
+                result => result?,
+            }
+        }
         follower.open_changes(Some(follower.destination.position)).await
     }
 
@@ -295,8 +323,10 @@ impl Destination for Target {
             if !step.has_space(revision, self.step_bytes()) {
                 self.write_changes(&mut step, last, false).await?;
             }
+            self.own_revision = revision[0].mod_revision.max(self.own_revision + 1);
             for change in revision {
                 if !step.has_space(std::slice::from_ref(change), self.request_bytes_max) {
+                    self.own_revision += 1;
                     self.write_changes(&mut step, last, false).await?;
                 }
                 step.push(change);
@@ -324,8 +354,27 @@ impl Destination for Target {
     async fn report(&mut self, _report: MirrorReport) -> Result<(), Error> {
         self.extend_leases().await?;
         // This updates the revision, which the writes of other clients raise too.
-        self.write(ImportRequest::default()).await
+        self.write(ImportRequest::default()).await?;
+        if self.revision > self.own_revision {
+            return Err(Error::Ended { revision: self.revision });
+        }
+        Ok(())
     }
+}
+
+/// Adds the remedy to the refusal of a step whose largest key and value have this size.
+pub(super) fn explain_size(error: Error, bytes: u64, request_bytes_max: u64) -> Error {
+    let Error::Target(status) = &error else { return error };
+    let exceeds_message = status.code() == Code::ResourceExhausted && bytes > request_bytes_max;
+    if *status != Status::REQUEST_TOO_LARGE && !exceeds_message {
+        return error;
+    }
+    let text = format!(
+        "request is too large; to accept this value: remex settings max-request-bytes {} && remex \
+         settings max-value-bytes {bytes}",
+        request_bytes_max.max(bytes)
+    );
+    Error::Target(Status::new(Code::InvalidArgument, text))
 }
 
 /// Encodes leases, each with its time to live in seconds, in parts that each fit into one step of `step_bytes`. They end
@@ -353,6 +402,8 @@ fn encode_leases(leases: &[(i64, i64)], hold_s: Option<i64>) -> Bytes {
 #[derive(Debug, Default)]
 pub(super) struct Changes {
     pub(super) encoded: Vec<u8>,
+    /// Size of the largest key with its value.
+    pub(super) largest_bytes: u64,
     count: usize,
 }
 
@@ -368,5 +419,6 @@ impl Changes {
     pub(super) fn push(&mut self, change: &KeyValue) {
         change.encode_length_delimited(&mut self.encoded).expect("a vector has enough space");
         self.count += 1;
+        self.largest_bytes = self.largest_bytes.max((change.key.len() + change.value.len()) as u64);
     }
 }

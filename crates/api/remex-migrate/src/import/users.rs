@@ -2,6 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use futures_util::{StreamExt, TryStreamExt, stream};
 use remex_etcd::permission;
 use remex_etcd::proto::method::{
     AUTH_STATUS, ROLE_ADD, ROLE_DELETE, ROLE_GET, ROLE_GRANT_PERMISSION, ROLE_LIST,
@@ -15,12 +16,17 @@ use remex_etcd::proto::{
 };
 use remex_etcd::{Code, Status};
 use remex_model::auth::{Name, User};
+use tokio::time::timeout;
 
 use super::Error;
 use super::accounts::{Accounts, ROOT};
+use super::follower::REPORT_INTERVAL;
 use super::kept::KeptAccounts;
 use super::link::Link;
 use super::target::Target;
+
+/// Number of users or roles that are imported at the same time.
+const CONCURRENT_ACCOUNTS: usize = 32;
 
 /// What has happened to the users and roles of etcd.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -92,15 +98,34 @@ pub(super) async fn import(
     }
     // The built-in role needs no request.
     result.roles = u64::from(accounts.roles.iter().any(|role| role.name == ROOT.as_bytes()));
-    for (name, granted) in &rules.roles {
-        import_role(name, &permission::describe(granted), target, replace, &mut result).await?;
-        target.extend_leases().await?;
-    }
-    for (name, user) in &rules.users {
-        import_user(name, user, &mut target.link, replace, &mut result).await?;
-        target.extend_leases().await?;
-    }
+    let link = target.link.clone();
+    let roles = rules.roles.iter().map(|(name, granted)| {
+        import_role(name, permission::describe(granted), link.clone(), replace)
+    });
+    run_together(roles, target, &mut result).await?;
+    let users =
+        rules.users.iter().map(|(name, user)| import_user(name, user, link.clone(), replace));
+    run_together(users, target, &mut result).await?;
     Ok(result)
+}
+
+/// Imports several accounts at a time, so that they share the syncs of the disk. The clients of etcd are waiting.
+async fn run_together(
+    imports: impl Iterator<Item = impl Future<Output = Result<ImportedAccounts, Error>>>,
+    target: &mut Target,
+    sum: &mut ImportedAccounts,
+) -> Result<(), Error> {
+    let mut running = stream::iter(imports).buffered(CONCURRENT_ACCOUNTS);
+    loop {
+        target.extend_leases().await?;
+        let Ok(next) = timeout(REPORT_INTERVAL, running.try_next()).await else { continue };
+        let Some(one) = next? else { return Ok(()) };
+        sum.users += one.users;
+        sum.roles += one.roles;
+        sum.omissions.extend(one.omissions);
+        sum.has_losses |= one.has_losses;
+        sum.extras.extend(one.extras);
+    }
 }
 
 /// Returns whether a user of Remex with these roles may be running this import, and so must not lose its access.
@@ -125,49 +150,48 @@ fn is_fatal(status: &Status) -> bool {
 
 async fn import_role(
     name: &Name,
-    permissions: &[Permission],
-    target: &mut Target,
+    permissions: Vec<Permission>,
+    mut target: Link,
     replace: bool,
-    result: &mut ImportedAccounts,
-) -> Result<(), Error> {
+) -> Result<ImportedAccounts, Error> {
+    let mut result = ImportedAccounts::default();
     let name = name.to_string();
     let subject = format!("the role `{name}`");
-    let added = target.link.call(ROLE_ADD, &NameRequest { name: name.clone() }).await;
+    let added = target.call(ROLE_ADD, &NameRequest { name: name.clone() }).await;
     if !result.check(&subject, added)? {
-        return Ok(());
+        return Ok(result);
     }
     result.roles += 1;
-    let stored = target.link.call(ROLE_GET, &RoleRequest { role: name.clone() }).await;
+    let stored = target.call(ROLE_GET, &RoleRequest { role: name.clone() }).await;
     for Permission { key, range_end, .. } in stored.map_err(Error::Target)?.perm {
         if permissions.iter().any(|it| it.key == key && it.range_end == range_end) {
             continue;
         }
         if replace {
             let request = RoleRevokePermissionRequest { role: name.clone(), key, range_end };
-            result.check(&subject, target.link.call(ROLE_REVOKE_PERMISSION, &request).await)?;
+            result.check(&subject, target.call(ROLE_REVOKE_PERMISSION, &request).await)?;
         } else {
             let key = key.escape_ascii();
             result.extras.push(format!("{subject} keeps its permission for `{key}`"));
         }
     }
-    for permission in permissions {
+    for permission in &permissions {
         let key = permission.key.escape_ascii();
         let subject = format!("the permission of {subject} for `{key}`");
         let request =
             RoleGrantPermissionRequest { name: name.clone(), perm: Some(permission.clone()) };
-        result.check(&subject, target.link.call(ROLE_GRANT_PERMISSION, &request).await)?;
-        target.extend_leases().await?;
+        result.check(&subject, target.call(ROLE_GRANT_PERMISSION, &request).await)?;
     }
-    Ok(())
+    Ok(result)
 }
 
 async fn import_user(
     name: &Name,
     user: &User,
-    target: &mut Link,
+    mut target: Link,
     replace: bool,
-    result: &mut ImportedAccounts,
-) -> Result<(), Error> {
+) -> Result<ImportedAccounts, Error> {
+    let mut result = ImportedAccounts::default();
     let name = name.to_string();
     let subject = format!("the user `{name}`");
     let hash = user.password.and_then(|(_, hash)| hash.to_bcrypt());
@@ -179,11 +203,12 @@ async fn import_user(
         hashed_password: STANDARD.encode(hash.unwrap_or_default()),
     };
     let (mut added, mut stored) = (target.call(USER_ADD, &request).await, Vec::new());
-    if added == Err(Status::USER_EXISTS) {
+    // A user with the same hash may exist despite a success.
+    if added.is_ok() || added == Err(Status::USER_EXISTS) {
         let found = target.call(USER_GET, &NameRequest { name: name.clone() }).await;
         stored = found.map_err(Error::Target)?.roles;
     }
-    let is_operator = may_run_import(target, &stored).await?;
+    let is_operator = may_run_import(&mut target, &stored).await?;
     let replace = replace && !is_operator;
     if replace && added == Err(Status::USER_EXISTS) {
         let UserAddRequest { name, password, hashed_password, .. } = request;
@@ -197,7 +222,7 @@ async fn import_user(
             .push(format!("{subject} was not imported: it already exists, and keeps its password"));
         result.has_losses |= !no_password && !is_operator;
     } else if !result.check(&subject, added)? {
-        return Ok(());
+        return Ok(result);
     }
     stored.retain(|role| user.roles.iter().all(|wanted| wanted.as_str() != role));
     for role in stored {
@@ -213,5 +238,5 @@ async fn import_user(
         let subject = format!("the role `{role}` of {subject}");
         result.check(&subject, target.call(USER_GRANT_ROLE, &request).await)?;
     }
-    Ok(())
+    Ok(result)
 }

@@ -4,9 +4,8 @@ use std::fs::File;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use remex::{Config, SecurityOptions};
+use remex::Config;
 use remex_migrate::adopt::{Adoption, PeerPorts, Progress, Rehearsal};
-use remex_tls::NodeTls;
 use tokio::runtime::Builder;
 
 use super::bind::bind;
@@ -62,24 +61,10 @@ pub(super) fn rehearse(
     kind: Rehearsal,
 ) -> Result<Vec<String>, Failure> {
     let accepts_account_loss = etcd.accepts_account_loss;
-    let mut node = node.clone();
-    node.security.tls = load_peer_tls(&node, etcd);
     until_stopped(|is_canceled| {
         let progress = Progress::new(output::note, is_canceled);
-        Ok(adoption.rehearse(&node, accepts_account_loss, kind, progress)?)
+        Ok(adoption.rehearse(node, accepts_account_loss, kind, progress)?)
     })
-}
-
-/// Returns the certificates for the peer ports of etcd. The check of the options reports those that cannot be loaded.
-fn load_peer_tls(node: &Config, etcd: &EtcdSettings) -> Option<Arc<NodeTls>> {
-    let mut config = node.clone();
-    // New certificates must not be written to the data directory.
-    let scratch = etcd.signs_certificates().then(tempfile::tempdir).transpose().ok()?;
-    if let Some(scratch) = &scratch {
-        scratch.path().clone_into(&mut config.data_dir);
-    }
-    etcd.configure(&mut config, &mut SecurityOptions::default()).ok()?;
-    config.security.tls
 }
 
 /// Runs `work` in a thread, while this one listens for signals. A signal only sets the flag that `work` gets, and does

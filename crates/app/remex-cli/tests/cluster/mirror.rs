@@ -6,6 +6,7 @@ use std::thread;
 
 use remex_testkit::cluster::{Logs, Node, Process, TEST_TIMEOUT, new_command};
 use remex_testkit::wait;
+use rustix::process::Signal;
 use serde_json::Value;
 
 use super::import::{Etcd, contents, etcdctl, put_leased, try_etcdctl};
@@ -284,4 +285,58 @@ fn remedies_for_another_etcd_work_after_a_compaction() {
     etcd.process.kill().unwrap();
     let _replaced = Etcd::start_at(folder, "replaced", (source, etcd.peer_address));
     follow("second", 2..=9, "--mirror --replace");
+}
+
+#[test]
+#[ignore = "needs etcd and etcdctl"]
+fn follow_without_a_history_notices_a_local_write_and_another_etcd() {
+    let cluster = start(1);
+    let (folder, node) = (cluster.directory(), &cluster.nodes()[0]);
+    let mut etcd = Etcd::start(folder, "etcd");
+    let (source, remex) = (etcd.address, node.address());
+    etcdctl(source, "put /a 1");
+    etcdctl(remex, "put /old 1");
+    let follow = || {
+        let importer = import(source, node, "--follow --replace");
+        // The second value can only come from the watch.
+        for value in ["copied", "followed"] {
+            wait::until("the keys", || contents(remex, "").1 == contents(source, "").1);
+            etcdctl(source, &format!("put /b {value}"));
+        }
+        wait::until("the keys", || contents(remex, "").1 == contents(source, "").1);
+        importer
+    };
+    let importer = follow();
+    etcdctl(remex, "del /a");
+    assert_eq!(exit_code(importer), Some(8));
+
+    let importer = follow();
+    importer.signal(Signal::STOP).unwrap();
+    etcd.process.kill().unwrap();
+    let _replaced = Etcd::start_at(folder, "replaced", (source, etcd.peer_address));
+    for _ in 0..8 {
+        etcdctl(source, "put /other 1");
+    }
+    importer.signal(Signal::CONT).unwrap();
+    assert_eq!(exit_code(importer), Some(1));
+}
+
+#[test]
+#[ignore = "needs etcd and etcdctl"]
+fn dry_run_and_mirror_name_the_setting_for_a_large_value() {
+    let cluster = start(1);
+    let (node, etcd) = (&cluster.nodes()[0], Etcd::start(cluster.directory(), "etcd"));
+    etcdctl(etcd.address, &format!("put /a {}", "x".repeat(5000)));
+    expect_success(run_on(node, &["settings", "max-value-bytes", "4096"]));
+    let preview = run_on(
+        node,
+        &["import", "--from", "etcd", &format!("http://{}", etcd.address), "--dry-run"],
+    );
+    assert!(preview.stderr.contains("max-value-bytes 5000"), "{preview:?}");
+    let _importer = import(etcd.address, node, "--mirror");
+    wait::until("the remedy", || {
+        mirror_of(node)["problem"].to_string().contains("max-value-bytes 5002")
+    });
+    expect_success(run_on(node, &["settings", "max-value-bytes", "5002"]));
+    wait_for_revision(node, 2);
 }

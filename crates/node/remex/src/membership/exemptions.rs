@@ -14,7 +14,10 @@ use crate::peers::protocol::address::link;
 
 /// Loads the exemptions before the node accepts connections.
 pub(crate) fn load(local: &LocalNode) -> Result<(), OpenError> {
-    let Some(current) = local.security.exemptions() else { return Ok(()) };
+    let Some(current) = local.security.exemptions() else {
+        // Members can join unchecked now, so the next start with the check counts as the first one.
+        return exemptions::remove(local.directory.path());
+    };
     let membership = PeerMarks::read(&local.directory).membership;
     let stored = exemptions::read(local.directory.path())?;
     let mut loaded = stored.unwrap_or_else(|| exempt_known_members(local, &membership));

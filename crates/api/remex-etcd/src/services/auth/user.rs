@@ -27,8 +27,10 @@ pub(crate) async fn user_add(
             return Err(Status::USER_EMPTY);
         }
         let user = Name::new(&request.name)?;
-        if rules.users.contains_key(&user) {
-            return Err(Status::USER_EXISTS);
+        if let Some(existing) = rules.users.get(&user) {
+            // Each new hash has its own salt, so an equal one comes from an import that was interrupted.
+            let is_repeated = existing.password.is_some_and(|(_, hash)| Some(hash) == password);
+            return if is_repeated { Ok(Vec::new()) } else { Err(Status::USER_EXISTS) };
         }
         Ok(vec![RuleChange::AddUser { user, password, roles: BTreeSet::new() }])
     })

@@ -22,12 +22,19 @@ pub(in crate::import) struct Leases {
     pub(in crate::import) known: BTreeSet<i64>,
     listed_at: Instant,
     /// If etcd does not list its leases: the id of the last checked lease.
-    checked: Option<i64>,
+    pub(super) checked: Option<i64>,
+    /// The known leases that have got a key since the last poll.
+    reused: BTreeSet<i64>,
 }
 
 impl Leases {
     pub(super) fn new() -> Self {
-        Self { known: BTreeSet::new(), listed_at: Instant::now(), checked: None }
+        Self {
+            known: BTreeSet::new(),
+            listed_at: Instant::now(),
+            checked: None,
+            reused: BTreeSet::new(),
+        }
     }
 
     fn is_list_due(&self) -> bool {
@@ -74,8 +81,30 @@ pub(super) async fn find_ended(
     Ok(ttls.into_iter().filter(|(_, ttl)| *ttl <= 0).map(|(id, _)| id).collect())
 }
 
+/// Adds the leases of some keys.
+pub(super) async fn add_used(
+    follower: &mut Follower<'_, impl Destination>,
+    ids: BTreeSet<i64>,
+) -> Result<(), Error> {
+    let Leases { known, reused, .. } = &mut follower.leases;
+    reused.extend(ids.intersection(known));
+    add(follower, ids).await
+}
+
+/// A client can end a lease between two lists, and grant its id again with another time to live.
+pub(super) async fn refresh_reused(
+    follower: &mut Follower<'_, impl Destination>,
+) -> Result<(), Error> {
+    let ids = &follower.leases.reused & &follower.leases.known;
+    let mut ttls = follower.request(async |source| source::read_ttls(source, ids).await).await?;
+    ttls.retain(|(_, ttl)| *ttl > 0);
+    follower.destination.add_leases(&ttls).await?;
+    follower.leases.reused.clear();
+    Ok(())
+}
+
 /// Adds the unknown ones of these leases. A lease that has already ended is needed until its keys are deleted.
-pub(super) async fn add(
+async fn add(
     follower: &mut Follower<'_, impl Destination>,
     ids: BTreeSet<i64>,
 ) -> Result<(), Error> {

@@ -3,8 +3,10 @@
 //! Each attempt begins at the position of the destination, so every failure has the same remedy: another attempt.
 //!
 //! - `watch`: the changes of keys. `leases`: those of leases, for which etcd has no watch.
+//! - `check`: whether etcd is still the same after a new connection.
 //! - `reports`: the signs of life, which continue while the follower waits for etcd.
 
+mod check;
 mod leases;
 mod reports;
 mod watch;
@@ -15,6 +17,7 @@ use remex_etcd::Status;
 use remex_etcd::proto::{KeyValue, MirrorReport};
 use tokio::time::{Instant, sleep};
 
+pub(super) use self::check::{check_keys, diverged};
 use self::leases::Leases;
 pub(super) use self::reports::REPORT_INTERVAL;
 use self::reports::Reports;
@@ -29,6 +32,11 @@ const PAUSE_MAX: Duration = Duration::from_secs(30);
 
 /// The cluster of Remex that gets the changes.
 pub(super) trait Destination: Sized {
+    fn link(&mut self) -> &mut Link;
+
+    /// Returns whether a failure that needs an operator ends the run. A read-only mirror waits for the remedy instead.
+    fn has_operator(&self) -> bool;
+
     /// Returns the last revision of etcd that it has completely.
     fn position(&self) -> i64;
 
@@ -68,7 +76,7 @@ pub(super) struct Follower<'a, D> {
     pub(super) destination: D,
     pub(super) reports: Reports<'a>,
     pub(super) leases: Leases,
-    /// The users and roles for the switch of an import. A mirror has none, and runs without an operator.
+    /// The users and roles for the switch of an import. A mirror has none.
     pub(super) accounts: Option<Accounts>,
 }
 
@@ -100,7 +108,7 @@ impl<'a, D: Destination> Follower<'a, D> {
             let is_temporary = self.recover(&error).await?;
             let is_late = should_stop()
                 && failing_since.get_or_insert_with(Instant::now).elapsed() > RETRY_TIME;
-            let needs_operator = !is_temporary && self.accounts.is_some();
+            let needs_operator = !is_temporary && self.destination.has_operator();
             match error {
                 Error::Source(status) if is_late && self.destination.is_complete() => {
                     return Ok(Some(status));
@@ -133,6 +141,8 @@ impl<'a, D: Destination> Follower<'a, D> {
         let is_temporary = self.destination.recover(error).await?;
         let Error::Source(status) = error else { return Ok(is_temporary) };
         self.source.disconnect();
+        // The next member may list its leases.
+        self.leases.checked = None;
         Ok(self.source.is_temporary(status) || *status == Status::COMPACTED)
     }
 
@@ -175,7 +185,8 @@ impl<'a, D: Destination> Follower<'a, D> {
     }
 
     pub(super) async fn add_leases_of(&mut self, changes: &[KeyValue]) -> Result<(), Error> {
-        leases::add(self, changes.iter().map(|kv| kv.lease).filter(|id| *id != 0).collect()).await
+        leases::add_used(self, changes.iter().map(|kv| kv.lease).filter(|id| *id != 0).collect())
+            .await
     }
 
     pub(super) fn show(&self, progress: Progress) {

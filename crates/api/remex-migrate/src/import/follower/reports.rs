@@ -49,8 +49,10 @@ impl<'a> Reports<'a> {
             report.is_synced = true;
             report.synced_age_ms = synced.elapsed().as_millis().try_into().unwrap_or(u64::MAX);
         }
+        let result = Box::pin(destination.report(report)).await;
+        // On a slow disk, the next report would otherwise be due at once.
         self.sent_at = Instant::now();
-        Box::pin(destination.report(report)).await
+        result
     }
 
     /// Reports that etcd responds again.

@@ -57,6 +57,7 @@ impl<'f, 'a, D: Destination> Watch<'f, 'a, D> {
             let position = self.follower.destination.position();
             if let Some(poll) = self.unreached.take_if(|poll| poll.revision <= position) {
                 leases::end(self.follower, poll.ended_leases).await?;
+                leases::refresh_reused(self.follower).await?;
                 self.report(Some(poll.began)).await?;
                 if poll.is_last {
                     return Ok(WatchEnd::Stopped);

@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use prost::Message;
+use remex::offline::adoption::mix;
 use remex_etcd::proto::{LeaseGrantRequest, LeaseId};
 
 use super::account_change::AccountChange;
-use crate::import::snapshot::sums::mix;
 
 /// Leases are compared in groups, so that a message has a bounded size, and a new lease excludes only few others.
 const LEASE_GROUPS: u64 = 1024;

@@ -87,7 +87,9 @@ impl<'a> Replay<'a> {
             applied = entry.index;
             let Some(request) = Request::of(entry)? else { continue };
             let revision = self.state.revision;
-            if self.apply(&request)? == Effect::Unknown && !self.skips_unknown {
+            let is_unknown = self.apply(&request)? == Effect::Unknown;
+            self.state.has_skipped_entry |= is_unknown;
+            if is_unknown && !self.skips_unknown {
                 return Err(io::Error::other(format!(
                     "the entry {applied} is only in the log, and only etcd can apply it, because it \
                      concerns users and permissions or has an unknown kind"

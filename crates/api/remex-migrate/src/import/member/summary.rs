@@ -8,12 +8,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crc32c::crc32c;
 use prost::Message;
+use remex::offline::adoption::mix;
 
 use super::log::Log;
 use super::outline::lease_group;
 use crate::import::EtcdSnapshot;
 use crate::import::accounts::Accounts;
-use crate::import::snapshot::sums::{Span, SpanSum, mix};
+use crate::import::snapshot::sums::{Span, SpanSum};
 
 /// A member raises a time to live to 1.5 times its own election timeout, so shorter ones than this may differ.
 const COMPARED_TTL_MIN_S: i64 = 15;

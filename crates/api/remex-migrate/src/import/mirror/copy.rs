@@ -17,15 +17,18 @@ use remex_etcd::proto::{KeyValue, MirrorResponse, RangeRequest};
 use remex_model::mirror::StepKind;
 
 use super::MirrorFollower;
-use super::check::diverged;
 use super::differences::Differences;
 use super::store::Store;
+use crate::import::follower::diverged;
 use crate::import::link::in_time;
 use crate::import::source::{self, ChangeStream, Scan};
 use crate::import::{Error, Progress};
 
 /// Size of the keys that are written together.
 const BATCH_BYTES: usize = 1 << 20;
+
+/// A copy that waits for an operator collects the changes of etcd with each attempt. Above this size, it begins anew.
+const KEPT_BYTES_MAX: usize = 1 << 30;
 
 pub(super) struct KeyCopy {
     /// The position of the store before the copy. It is 0 for the first copy.
@@ -79,14 +82,19 @@ impl KeyCopy {
     }
 
     fn keep_if_interrupted<T>(
-        self,
+        mut self,
         store: &mut Store,
         result: Result<T, Error>,
     ) -> Result<T, Error> {
         match &result {
             // The changes of the compared keys are lost.
             Err(Error::Source(status)) if *status == Status::COMPACTED => {}
-            Err(_) => store.interrupted = Some(self),
+            Err(Error::TemporaryFile(_)) => {}
+            Err(_) if self.differences.bytes > KEPT_BYTES_MAX => {}
+            Err(_) => {
+                self.scan.page_size.begin_again();
+                store.interrupted = Some(self);
+            }
             Ok(_) => {}
         }
         result
@@ -294,7 +302,7 @@ impl StoredKeys {
         if self.page.is_empty()
             && let Some(after) = self.after.take()
         {
-            let page = store.read_page(after).await?;
+            let page = store.link.read_keys_after(after).await.map_err(Error::Target)?;
             if page.more {
                 self.after = page.kvs.last().map(|kv| kv.key.clone());
             }

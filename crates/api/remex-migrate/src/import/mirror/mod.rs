@@ -3,24 +3,23 @@
 //! It reads etcd only with ranges and a watch, and a later importer continues where this one has stopped.
 //!
 //! - `store`: the writes to Remex. `resume`: the start of each attempt of the [`Follower`].
-//! - `check`: whether etcd is still the same. `copy`, `differences`: the first copy, and the copy after a gap.
+//! - `copy`, `differences`: the first copy, and the copy after a gap.
 //! - `in_node`: an importer in the process of its node.
 //!
 //! Missing: the history before the end of the first copy.
 
-mod check;
 mod copy;
 mod differences;
 pub(super) mod in_node;
 mod resume;
 mod store;
 
-use bytes::Bytes;
-use remex_etcd::proto::method::{AUTH_ENABLE, PREPARE_IMPORT};
+use remex_etcd::proto::method::AUTH_ENABLE;
 use remex_etcd::proto::{Empty, MirrorReport, MirrorResponse};
 use remex_etcd::{Code, Status};
 use tokio::time::sleep;
 
+use self::resume::Checked;
 use self::store::Store;
 use super::follower::{Destination, Follower, REPORT_INTERVAL, check_cluster_id};
 use super::link::Link;
@@ -85,10 +84,11 @@ impl<'a> Mirror<'a> {
         {
             check_cluster_id(store.state.cluster_id, header.cluster_id)?;
         }
-        let has_other_source = store.state.source != store.source;
+        let is_dropped = |old| store.source.split(',').all(|url| url != old);
+        let has_other_source = store.state.source.split(',').any(is_dropped);
         store.claim(0).await?;
         if store.state.has_diverged && has_other_source {
-            // The verdict was about other URLs. Only a sync clears it, so this repeats the last one.
+            // The verdict may be about a wrong URL. Only a sync clears it, so this repeats the last one.
             let synced_age_ms = store.state.lag_ms;
             let problem = "the keys have not been compared with those of etcd yet".to_owned();
             store
@@ -105,11 +105,11 @@ impl<'a> Mirror<'a> {
         }
         match Box::pin(resume::check_source(&mut self.follower)).await {
             Err(Error::Diverged(_)) => return self.begin_copy(start).await,
-            result => result?,
-        }
-        let store = &self.follower.destination;
-        if !store.is_checked {
-            self.replaceable = Some(store.position());
+            Err(error) => return Err(error),
+            Ok(Checked::Equal) => {}
+            Ok(Checked::Compacted | Checked::Incomplete) => {
+                self.replaceable = Some(self.follower.destination.position())
+            }
         }
         Ok(())
     }
@@ -121,7 +121,9 @@ impl<'a> Mirror<'a> {
         if start == Start::Unused && revision > 1 {
             return Err(has_keys());
         }
-        if start == Start::Empty && !store.read_page(Bytes::new()).await?.kvs.is_empty() {
+        if start == Start::Empty
+            && source::count_keys(&mut store.link).await.map_err(Error::Target)? > 0
+        {
             return Err(has_keys());
         }
         if start != Start::Unused {
@@ -142,16 +144,8 @@ impl<'a> Mirror<'a> {
     /// # Errors
     /// Also fails if the target is read-only, or if its limits are too low for the snapshot.
     pub async fn begin_move(&mut self, snapshot: &EtcdSnapshot, start: Start) -> Result<(), Error> {
-        if let Some(id) = snapshot.find_negative_lease() {
-            return Err(Error::NegativeLease(id));
-        }
         let store = &mut self.follower.destination;
-        match store.link.call(PREPARE_IMPORT, &snapshot.needs()).await {
-            Err(status) if status.code() != Code::AlreadyExists => {
-                return Err(Error::Target(status));
-            }
-            _ => {}
-        }
+        super::check_target(snapshot, Some(&mut store.link), false).await?;
         self.follower.accounts = Some(snapshot.accounts.clone());
         store.is_read_only = false;
         store.copied_revision = snapshot.revision;

@@ -3,12 +3,21 @@
 use remex_etcd::Status;
 
 use super::MirrorFollower;
-use super::check::check_keys;
 use super::copy::KeyCopy;
-use crate::import::follower::{Destination, check_revision};
+use crate::import::follower::{Destination, check_keys, check_revision};
 use crate::import::link::in_time;
 use crate::import::source::{self, ChangeStream};
 use crate::import::{Error, Progress};
+
+/// What [`check_source`] could find out.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Checked {
+    Equal,
+    /// etcd no longer has the revision of the store.
+    Compacted,
+    /// The store is in the middle of a copy.
+    Incomplete,
+}
 
 /// Begins an attempt, and returns the changes after the position of the store.
 pub(super) async fn resume(follower: &mut MirrorFollower<'_>) -> Result<ChangeStream, Error> {
@@ -18,7 +27,7 @@ pub(super) async fn resume(follower: &mut MirrorFollower<'_>) -> Result<ChangeSt
     // The claim discards the parts of a revision, and the writes of the last attempt that are still on their way.
     store.claim(0).await?;
     follower.leases.known = source::list_leases(&mut store.link).await.map_err(Error::Target)?;
-    check_source(follower).await?;
+    let checked = check_source(follower).await?;
 
     if let Some(copy) = follower.destination.interrupted.take()
         && copy.can_continue(follower)
@@ -29,11 +38,11 @@ pub(super) async fn resume(follower: &mut MirrorFollower<'_>) -> Result<ChangeSt
         check_source(follower).await?;
         return Ok(changes);
     }
-    if !follower.destination.is_complete() {
+    if checked == Checked::Incomplete {
         return KeyCopy::new(follower).await?.run_with_watch(follower).await;
     }
     let mut changes = follower.open_changes(Some(follower.destination.position())).await?;
-    if follower.destination.is_checked {
+    if checked == Checked::Equal {
         return Ok(changes);
     }
     let oldest = follower
@@ -43,27 +52,35 @@ pub(super) async fn resume(follower: &mut MirrorFollower<'_>) -> Result<ChangeSt
 }
 
 /// Fails if the store has followed another etcd. After a compaction, the next copy makes this check.
-pub(super) async fn check_source(follower: &mut MirrorFollower<'_>) -> Result<(), Error> {
+pub(super) async fn check_source(follower: &mut MirrorFollower<'_>) -> Result<Checked, Error> {
     follower.reports.next.cluster_id = follower.destination.state.cluster_id;
     let newest = follower.read_revision().await?;
     // In the middle of a copy, the store is beyond its position.
     check_revision(follower.destination.state.revision, newest)?;
     follower.reports.clear_problem(&mut follower.destination).await?;
-    if follower.destination.is_checked || follower.destination.position() == 0 {
-        return Ok(());
+    let store = &follower.destination;
+    if store.position() == 0 {
+        return Ok(Checked::Incomplete);
     }
-    if follower.destination.is_complete() {
+    let mut checked = Checked::Incomplete;
+    if store.is_complete() {
+        if store.is_checked {
+            return Ok(Checked::Equal);
+        }
         match Box::pin(check_keys(follower)).await {
-            Err(Error::Source(status)) if status == Status::COMPACTED => {}
-            result => {
-                follower.destination.is_checked = result.is_ok();
-                return result;
+            Ok(()) => {
+                follower.destination.is_checked = true;
+                return Ok(Checked::Equal);
             }
+            Err(Error::Source(status)) if status == Status::COMPACTED => {
+                checked = Checked::Compacted
+            }
+            Err(error) => return Err(error),
         }
     }
     // An earlier comparison has failed, and a copy could miss the same difference.
     let state = &follower.destination.state;
-    if state.has_diverged { Err(Error::Diverged(state.problem.clone())) } else { Ok(()) }
+    if state.has_diverged { Err(Error::Diverged(state.problem.clone())) } else { Ok(checked) }
 }
 
 /// Copies the changed keys, and returns the changes after them. etcd has no revision before `oldest`.

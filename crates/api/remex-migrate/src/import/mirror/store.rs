@@ -1,11 +1,9 @@
 //! [`Store`]: the writes of one importer to its mirror.
 
-use bytes::Bytes;
 use remex_etcd::Code;
-use remex_etcd::proto::method::{MIRROR, MIRROR_KEYS};
+use remex_etcd::proto::method::MIRROR;
 use remex_etcd::proto::{
-    Empty, KeyValue, MirrorClaim, MirrorKeysRequest, MirrorKeysResponse, MirrorReport,
-    MirrorRequest, MirrorResponse, MirrorStep,
+    Empty, KeyValue, MirrorClaim, MirrorReport, MirrorRequest, MirrorResponse, MirrorStep,
 };
 use remex_model::mirror::{MirrorWrite, StepKind};
 
@@ -15,7 +13,7 @@ use crate::import::Error;
 use crate::import::follower::{Destination, Follower};
 use crate::import::link::Link;
 use crate::import::source::ChangeStream;
-use crate::import::target::{Changes, STEP_BYTES, encode_lease_steps};
+use crate::import::target::{Changes, encode_lease_steps, explain_size};
 
 pub(super) struct Store {
     pub(super) link: Link,
@@ -87,11 +85,6 @@ impl Store {
         Ok(())
     }
 
-    pub(super) async fn read_page(&mut self, after: Bytes) -> Result<MirrorKeysResponse, Error> {
-        let request = MirrorKeysRequest { after };
-        self.link.call_once(MIRROR_KEYS, &request).await.map_err(Error::Target)
-    }
-
     async fn write_leases(
         &mut self,
         leases: &[(i64, i64)],
@@ -150,9 +143,16 @@ impl Store {
         changes: &mut Changes,
         revision: i64,
     ) -> Result<(), Error> {
-        let changes = std::mem::take(changes).encoded.into();
-        let step = MirrorStep { kind: kind as u64, revision, changes, ..MirrorStep::default() };
-        self.write(MirrorRequest { step: Some(step), ..MirrorRequest::default() }).await
+        let Changes { encoded, largest_bytes, .. } = std::mem::take(changes);
+        let step = MirrorStep {
+            kind: kind as u64,
+            revision,
+            changes: encoded.into(),
+            ..MirrorStep::default()
+        };
+        let result =
+            self.write(MirrorRequest { step: Some(step), ..MirrorRequest::default() }).await;
+        result.map_err(|error| explain_size(error, largest_bytes, self.state.request_bytes_max))
     }
 
     /// Makes one attempt. After a failure, only [`Store::read`] shows whether the write was applied.
@@ -166,11 +166,19 @@ impl Store {
     }
 
     fn step_bytes(&self) -> usize {
-        STEP_BYTES.min(self.state.request_bytes_max.try_into().unwrap_or(usize::MAX))
+        self.link.step_bytes.min(self.state.request_bytes_max.try_into().unwrap_or(usize::MAX))
     }
 }
 
 impl Destination for Store {
+    fn link(&mut self) -> &mut Link {
+        &mut self.link
+    }
+
+    fn has_operator(&self) -> bool {
+        !self.is_read_only
+    }
+
     fn position(&self) -> i64 {
         self.state.position
     }

@@ -118,6 +118,8 @@ pub struct EtcdSnapshot {
     pub(crate) first_summed: i64,
     /// The index of each log entry with which the replay has created a revision.
     pub(super) writing_entries: Vec<u64>,
+    /// Whether the replay has taken an entry with an unknown effect for refused.
+    pub(crate) has_skipped_entry: bool,
     /// The leases that current keys name, but that do not exist. etcd keeps such keys forever.
     missing_leases: BTreeSet<i64>,
     pub(super) revision: i64,
@@ -180,6 +182,7 @@ impl EtcdSnapshot {
             sums: Sums::default(),
             first_summed: 1,
             writing_entries: Vec::new(),
+            has_skipped_entry: false,
             missing_leases: BTreeSet::new(),
             revision: 1,
             compacted: -1,

@@ -4,7 +4,9 @@
 //! depend on the rows that a compaction has removed. Members compare the sums, so the hash must not change between releases.
 
 use prost::Message;
+use remex::offline::adoption::{Summand, mix};
 use remex_etcd::proto::KeyValue;
+use remex_model::Revision;
 
 /// The keys at the revision `from`, and all changes up to the revision `through`.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
@@ -69,22 +71,13 @@ impl Sums {
 }
 
 pub(super) fn hash_put(put: &KeyValue, value_checksum: u32) -> u64 {
-    mix(&[
-        crc32c::crc32c(&put.key).into(),
-        value_checksum.into(),
-        put.create_revision.cast_unsigned(),
-        put.mod_revision.cast_unsigned(),
-        put.version.cast_unsigned(),
-        put.lease.cast_unsigned(),
-    ])
-}
-
-/// Hashes numbers. The function is not linear, so that two errors in a sum of hashes do not cancel each other.
-pub(in crate::import) fn mix(numbers: &[u64]) -> u64 {
-    let mut hash: u64 = 1;
-    for number in numbers {
-        hash = (hash ^ number).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        hash ^= hash >> 29;
-    }
-    hash
+    let summand = Summand {
+        key: &put.key,
+        create_revision: Revision(put.create_revision.cast_unsigned()),
+        mod_revision: Revision(put.mod_revision.cast_unsigned()),
+        version: put.version.cast_unsigned(),
+        lease: put.lease.cast_unsigned(),
+        value_checksum,
+    };
+    summand.hash()
 }

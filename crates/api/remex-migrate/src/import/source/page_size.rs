@@ -39,6 +39,11 @@ impl PageSize {
         Self { keys: 1, unread_bytes: database_bytes.unwrap_or(u64::MAX) }
     }
 
+    /// Returns to the shortest page, because the last one may be more than a connection survives.
+    pub(in crate::import) fn begin_again(&mut self) {
+        self.keys = 1;
+    }
+
     /// Notes a write to etcd during the scan.
     pub(in crate::import) fn add_change(&mut self, change: &KeyValue) {
         self.unread_bytes = self.unread_bytes.saturating_add(stored_bytes(change));

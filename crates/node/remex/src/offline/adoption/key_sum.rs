@@ -34,23 +34,26 @@ impl<'a> Summand<'a> {
         }
     }
 
-    fn hash(self) -> u64 {
-        let numbers = [
+    pub fn hash(self) -> u64 {
+        mix(&[
             u64::from(crc32c::crc32c(self.key)),
             self.create_revision.get(),
             self.mod_revision.get(),
             self.version,
             self.lease,
             u64::from(self.value_checksum),
-        ];
-        // The mixing must not be linear. Otherwise, two keys could swap their values without an effect on the sum.
-        let mut hash: u64 = 1;
-        for number in numbers {
-            hash = (hash ^ number).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-            hash ^= hash >> 29;
-        }
-        hash
+        ])
     }
+}
+
+/// Hashes numbers. With a linear function, two keys could swap their values without an effect on a sum of hashes.
+pub fn mix(numbers: &[u64]) -> u64 {
+    let mut hash: u64 = 1;
+    for number in numbers {
+        hash = (hash ^ number).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        hash ^= hash >> 29;
+    }
+    hash
 }
 
 /// The sum of the hashes of all [`Summand`]s.

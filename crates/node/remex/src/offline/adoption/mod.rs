@@ -41,7 +41,7 @@ use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
 pub use self::conversion::{Conversion, SmallTables};
-pub use self::key_sum::{KeySum, Summand};
+pub use self::key_sum::{KeySum, Summand, mix};
 use self::responder::Responder;
 pub use self::space::{DiskNeed, available_bytes};
 pub use self::unfinished::Unfinished;

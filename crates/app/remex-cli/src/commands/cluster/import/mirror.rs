@@ -51,10 +51,15 @@ pub(super) async fn run(
     }
 }
 
+/// Returns `None` unless the cluster is known to follow etcd.
+pub(super) async fn read_status(globals: &Globals) -> Result<Option<MirrorStatus>, Failure> {
+    let response = Requester::open(globals)?.send(&Call::read("/v1/cluster")).await;
+    Ok(response.ok().as_ref().and_then(MirrorStatus::read))
+}
+
 /// Fails if the cluster is known to be a mirror. Its own refusal would come with the advice to repeat the import.
 pub(super) async fn check_writable(globals: &Globals) -> Result<(), Failure> {
-    let response = Requester::open(globals)?.send(&Call::read("/v1/cluster")).await;
-    if !response.ok().as_ref().and_then(MirrorStatus::read).is_some_and(|it| it.read_only) {
+    if !read_status(globals).await?.is_some_and(|it| it.read_only) {
         return Ok(());
     }
     Err(Failure::new(Exit::Protected, "this cluster is a read-only mirror of etcd").hint(format!(

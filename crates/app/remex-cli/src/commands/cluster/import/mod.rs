@@ -319,8 +319,13 @@ impl Import {
         for loss in self.check_accounts(&snapshot, globals).await? {
             output::note_line(&loss);
         }
+        let mut cluster = self.connect(globals).await?;
+        let checked = import::check_target(&snapshot, cluster.as_mut(), true).await;
+        checked.map_err(|error| report::resumable_failure(error, globals))?;
+        let continues =
+            self.follow && cluster.is_some() && mirror::read_status(globals).await?.is_some();
         let mut removed = 0;
-        if self.data_dir.is_none() {
+        if cluster.is_some() && !continues {
             let delete = DeletePrefix { all: true, dry_run: true, ..DeletePrefix::default() };
             removed =
                 Requester::open(globals)?.send(&delete.call("")).await?.json::<Deleted>()?.deleted;
@@ -353,12 +358,13 @@ impl Import {
     ) -> Result<Summary, Failure> {
         let progress = &|progress| reporter.show(progress);
         let failure = |error| report::failure(error, globals);
+        let resumable = |error| report::resumable_failure(error, globals);
         // A wrong endpoint should fail before a long download, but a wrong file even earlier.
         let (snapshot, mut cluster) = match &mut etcd {
             None => (source::read_file(&self.source).await?, self.connect(globals).await?),
             Some((etcd, _)) => {
                 let cluster = self.connect(globals).await?;
-                (import::download(etcd, progress).await.map_err(failure)?, cluster)
+                (import::download(etcd, progress).await.map_err(resumable)?, cluster)
             }
         };
         self.check_accounts(&snapshot, globals).await?;
@@ -373,8 +379,8 @@ impl Import {
             match mirror.begin_move(&snapshot, self.start()).await {
                 Ok(()) => {
                     drop(snapshot);
-                    let unconfirmed = mirror.run(&|| should_stop.get()).await.map_err(failure)?;
-                    return mirror.switch(self.replace, unconfirmed).await.map_err(failure);
+                    let unconfirmed = mirror.run(&|| should_stop.get()).await.map_err(resumable)?;
+                    return mirror.switch(self.replace, unconfirmed).await.map_err(resumable);
                 }
                 // Such a cluster can still get the keys, but no history.
                 Err(import::Error::Ahead { .. }) => {}

@@ -182,6 +182,11 @@ pub(super) fn failure(error: Error, globals: &Globals) -> Failure {
     describe(error, repeat, "--source-user root", globals)
 }
 
+/// For an import that has not written yet, or whose cluster stores its position.
+pub(super) fn resumable_failure(error: Error, globals: &Globals) -> Failure {
+    describe(error, "correct the cause, and repeat the command", "--source-user root", globals)
+}
+
 pub(super) fn mirror_failure(error: Error, globals: &Globals) -> Failure {
     let user = "a --source-user that may read all keys: etcdctl role grant-permission ROLE read '' \
                 --prefix";

@@ -369,11 +369,12 @@ pub(super) fn explain_size(error: Error, bytes: u64, request_bytes_max: u64) -> 
     if *status != Status::REQUEST_TOO_LARGE && !exceeds_message {
         return error;
     }
-    let text = format!(
-        "request is too large; to accept this value: remex settings max-request-bytes {} && remex \
-         settings max-value-bytes {bytes}",
-        request_bytes_max.max(bytes)
-    );
+    let mut text = "request is too large; to accept this value: ".to_owned();
+    // The limit for requests must rise first.
+    if bytes > request_bytes_max {
+        text += &format!("remex settings max-request-bytes {bytes} && ");
+    }
+    text += &format!("remex settings max-value-bytes {bytes}");
     Error::Target(Status::new(Code::InvalidArgument, text))
 }
 

@@ -384,7 +384,7 @@ impl Import {
                 }
                 // Such a cluster can still get the keys, but no history.
                 Err(import::Error::Ahead { .. }) => {}
-                Err(error) => return Err(failure(error)),
+                Err(error) => return Err(resumable(error)),
             }
             let (source, target) = mirror.into_links();
             (etcd, cluster) = (Some((source, name)), Some(target));

@@ -184,7 +184,7 @@ pub(super) fn failure(error: Error, globals: &Globals) -> Failure {
 
 /// For an import that has not written yet, or whose cluster stores its position.
 pub(super) fn resumable_failure(error: Error, globals: &Globals) -> Failure {
-    describe(error, "correct the cause, and repeat the command", "--source-user root", globals)
+    describe(error, "to continue, repeat the command", "--source-user root", globals)
 }
 
 pub(super) fn mirror_failure(error: Error, globals: &Globals) -> Failure {

@@ -1,7 +1,7 @@
 //! Names of segment files, and the conversion of a spare file to a segment.
 
 use crate::error::{IoFailure, failed, failed_at};
-use crate::format::{Header, Previous};
+use crate::format::{COUNTER_MAX, Header, Previous};
 use crate::{Disk, DiskFile, Spare};
 
 const SEGMENT_SUFFIX: &str = ".log";
@@ -45,7 +45,10 @@ impl Name {
         if let Some(sequence) = number(SEGMENT_SUFFIX) {
             return Self::Segment(sequence);
         }
-        number(SPARE_SUFFIX).map_or(Self::Foreign, Self::Spare)
+        match number(SPARE_SUFFIX) {
+            Some(number) if number <= COUNTER_MAX => Self::Spare(number),
+            Some(_) | None => Self::Foreign,
+        }
     }
 }
 

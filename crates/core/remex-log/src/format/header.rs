@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use remex_model::{DecodeError, Decoder, Encoder};
 
-use super::{BLOCK, VERSION};
+use super::{BLOCK, COUNTER_MAX, VERSION};
 use crate::{HardState, Owner, Position};
 
 const MAGIC: &[u8; 8] = b"REMEXLOG";
@@ -115,6 +115,12 @@ impl Header {
         let previous = (previous.sequence != 0).then_some(previous);
         if sequence <= previous.map_or(0, |previous| previous.sequence) {
             return Err(HeaderError::Damaged("order of segments"));
+        }
+        if sequence > COUNTER_MAX {
+            return Err(HeaderError::Damaged("sequence"));
+        }
+        if base.index > COUNTER_MAX {
+            return Err(HeaderError::Damaged("index"));
         }
         Ok(Self { owner, sequence, salt, previous, base, hard_state, segment_bytes, synced_to })
     }

@@ -27,6 +27,9 @@ pub(crate) const BLOCK_BYTES: u64 = 4096;
 
 pub(crate) const BLOCK: usize = 4096;
 
+/// No real log reaches this index or this number of a file. The decoders refuse larger ones, so that the next one cannot overflow.
+pub(crate) const COUNTER_MAX: u64 = 1 << 63;
+
 /// Returns the initial checksum for data at an offset of a segment.
 fn keyed_checksum(salt: u64, offset: u64) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c(&salt.to_le_bytes()), &offset.to_le_bytes())

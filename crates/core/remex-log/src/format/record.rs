@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use remex_model::{DecodeError, Decoder, Encoder};
 
+use super::COUNTER_MAX;
 use crate::{HardState, LogEntry, Position};
 
 const ENTRY: u8 = 1;
@@ -58,7 +59,7 @@ impl Record {
         Ok(match decoder.u8("record")? {
             ENTRY => {
                 let kind = decoder.u8("kind")?;
-                let index = decoder.u64("index")?;
+                let index = decode_index(decoder)?;
                 let term = decoder.u64("term")?;
                 Self::Entry(LogEntry { index, term, kind, data: decoder.bytes("data")? })
             }
@@ -92,7 +93,15 @@ fn encode_position(tag: u8, position: Position, out: &mut Vec<u8>) {
 }
 
 fn decode_position(decoder: &mut Decoder) -> Result<Position, DecodeError> {
-    Ok(Position { index: decoder.u64("index")?, term: decoder.u64("term")? })
+    Ok(Position { index: decode_index(decoder)?, term: decoder.u64("term")? })
+}
+
+fn decode_index(decoder: &mut Decoder) -> Result<u64, DecodeError> {
+    let index = decoder.u64("index")?;
+    if index > COUNTER_MAX {
+        return Err(DecodeError::unknown("index", index));
+    }
+    Ok(index)
 }
 
 /// Decodes the log records of one write. Entries share the memory of the payload.

@@ -40,6 +40,22 @@ fn other_version_is_reported() {
     assert_eq!(Header::decode(&block), Err(HeaderError::Version(9)));
 }
 
+#[test]
+fn counter_without_a_successor_is_refused() {
+    let last = Position { index: u64::MAX, term: 1 };
+    let block = Header { sequence: u64::MAX, ..header() }.encode();
+    assert_eq!(Header::decode(&block), Err(HeaderError::Damaged("sequence")));
+    let block = Header { base: last, ..header() }.encode();
+    assert_eq!(Header::decode(&block), Err(HeaderError::Damaged("index")));
+
+    let entry = LogEntry { index: u64::MAX, term: 1, kind: 0, data: Bytes::new() };
+    for record in [Record::Start(last), Record::Truncate(last), Record::Entry(entry)] {
+        let mut payload = Vec::new();
+        record.encode(&mut payload);
+        assert!(records(payload.into()).next().unwrap().is_err(), "{record:?}");
+    }
+}
+
 fn all_records() -> Vec<Record> {
     let data = Bytes::from_static(b"data");
     vec![

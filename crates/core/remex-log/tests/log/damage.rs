@@ -303,3 +303,11 @@ fn unknown_files_are_not_changed() {
     assert_eq!(disk.bytes("1.log"), Some(b"mine".to_vec()));
     assert_eq!(disk.bytes("A.spare"), Some(b"mine".to_vec()));
 }
+
+#[test]
+fn spare_file_whose_number_has_no_successor_is_ignored() {
+    let disk = MemoryDisk::new(1);
+    disk.put("ffffffffffffffff.spare", Vec::new());
+    let entries = synced_log(&disk, true);
+    assert_eq!(everything(&open(&disk, 2).unwrap().0), entries);
+}

@@ -18,6 +18,8 @@ mod client_files;
 pub mod dns;
 mod files;
 mod foreign;
+#[doc(hidden)]
+pub mod fuzzing;
 mod join_token;
 mod keepalive;
 mod key_type;

@@ -21,6 +21,8 @@ pub mod convert;
 pub mod database;
 mod first_leader;
 mod frame;
+#[doc(hidden)]
+pub mod fuzzing;
 pub mod permission;
 pub mod proto;
 mod rpc_metrics;

@@ -47,7 +47,7 @@ impl Requests {
     /// responses. No message is lost if the caller drops the future.
     pub(crate) async fn next<M: Message>(&mut self) -> Result<Option<M>, Status> {
         loop {
-            if let Some(bytes) = self.take()? {
+            if let Some(bytes) = take_message(&mut self.buffer, self.encoding)? {
                 self.metrics.received_bytes.add(bytes.len());
                 return Encoded { encoding: self.encoding, bytes }.decode().map(Some);
             }
@@ -73,43 +73,41 @@ impl Requests {
             (None, encoding) => Err(incomplete(encoding)),
         }
     }
+}
 
-    /// Removes the first message from the buffer if it is complete. Returns a copy, because a watch keeps its key for long.
-    fn take(&mut self) -> Result<Option<Bytes>, Status> {
-        let (start, length) = match self.encoding {
-            Encoding::Protobuf => {
-                (PREFIX_BYTES, frame::message_length(&self.buffer, SHORT_REQUEST_BYTES_MAX)?)
-            }
-            Encoding::Json => (0, self.json_length()?),
-        };
-        let Some(message) = length.and_then(|length| self.buffer.get(start..start + length)) else {
-            return Ok(None);
-        };
-        let message = Bytes::copy_from_slice(message);
-        self.buffer.advance(start + message.len());
-        Ok(Some(message))
-    }
-
-    fn json_length(&mut self) -> Result<Option<usize>, Status> {
-        let rest = self
-            .buffer
-            .strip_prefix("\u{feff}".as_bytes())
-            .unwrap_or(&self.buffer)
-            .trim_ascii_start();
-        let skipped = self.buffer.len() - rest.len();
-        self.buffer.advance(skipped);
-        let mut values =
-            serde_json::Deserializer::from_slice(&self.buffer).into_iter::<&RawValue>();
-        let (length, is_complete) = match values.next() {
-            Some(Ok(value)) => (value.get().len(), true),
-            Some(Err(error)) if !error.is_eof() => return Err(frame::invalid_json(error)),
-            Some(Err(_)) | None => (self.buffer.len(), false),
-        };
-        if length > SHORT_REQUEST_BYTES_MAX {
-            return Err(frame::too_long(length, SHORT_REQUEST_BYTES_MAX));
+/// Removes the first message from the buffer if it is complete. Returns a copy, because a watch keeps its key for long.
+pub(crate) fn take_message(
+    buffer: &mut BytesMut,
+    encoding: Encoding,
+) -> Result<Option<Bytes>, Status> {
+    let (start, length) = match encoding {
+        Encoding::Protobuf => {
+            (PREFIX_BYTES, frame::message_length(buffer, SHORT_REQUEST_BYTES_MAX)?)
         }
-        Ok(is_complete.then_some(length))
+        Encoding::Json => (0, json_length(buffer)?),
+    };
+    let Some(message) = length.and_then(|length| buffer.get(start..start + length)) else {
+        return Ok(None);
+    };
+    let message = Bytes::copy_from_slice(message);
+    buffer.advance(start + message.len());
+    Ok(Some(message))
+}
+
+fn json_length(buffer: &mut BytesMut) -> Result<Option<usize>, Status> {
+    let rest = buffer.strip_prefix("\u{feff}".as_bytes()).unwrap_or(buffer).trim_ascii_start();
+    let skipped = buffer.len() - rest.len();
+    buffer.advance(skipped);
+    let mut values = serde_json::Deserializer::from_slice(buffer).into_iter::<&RawValue>();
+    let (length, is_complete) = match values.next() {
+        Some(Ok(value)) => (value.get().len(), true),
+        Some(Err(error)) if !error.is_eof() => return Err(frame::invalid_json(error)),
+        Some(Err(_)) | None => (buffer.len(), false),
+    };
+    if length > SHORT_REQUEST_BYTES_MAX {
+        return Err(frame::too_long(length, SHORT_REQUEST_BYTES_MAX));
     }
+    Ok(is_complete.then_some(length))
 }
 
 /// Returns the next bytes of a request body.

@@ -12,6 +12,8 @@
 
 pub mod changes;
 mod difference;
+#[doc(hidden)]
+pub mod fuzzing;
 mod journal;
 mod names;
 mod object;

@@ -25,6 +25,8 @@ mod class;
 mod config;
 mod connection;
 mod dispatch;
+#[doc(hidden)]
+pub mod fuzzing;
 mod limits;
 mod listener;
 mod log_target;

@@ -118,6 +118,8 @@ pub mod backup;
 mod config;
 mod disk;
 mod error;
+#[doc(hidden)]
+pub mod fuzzing;
 mod membership;
 mod monitor;
 mod node;

@@ -1,6 +1,6 @@
 //! The bytes of a connection, below the HTTP library.
 
-mod authority;
+pub(crate) mod authority;
 pub(crate) mod batched;
 pub(crate) mod client_stream;
 pub(crate) mod request_lines;

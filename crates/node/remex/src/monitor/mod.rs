@@ -25,7 +25,7 @@ mod observation;
 pub(crate) mod observer;
 pub(crate) mod readiness;
 pub(crate) mod refusals;
-mod report;
+pub(crate) mod report;
 pub(crate) mod resources;
 mod samples;
 pub(crate) mod security;

@@ -26,7 +26,7 @@ const STATES: [MemberState; 4] =
     [MemberState::Follower, MemberState::Leader, MemberState::Candidate, MemberState::Repairing];
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct NodeReport {
+pub(crate) struct NodeReport {
     pub(super) wall_ms: u64,
     pub(super) uptime_ms: u64,
     pub(super) state: MemberState,
@@ -43,7 +43,7 @@ pub(super) struct NodeReport {
 }
 
 impl NodeReport {
-    pub(super) fn encode(&self) -> Bytes {
+    pub(crate) fn encode(&self) -> Bytes {
         let mut out = Vec::new();
         let encoder = &mut Encoder::new(&mut out);
         encoder.u64(self.wall_ms);
@@ -71,7 +71,7 @@ impl NodeReport {
         out.into()
     }
 
-    pub(super) fn decode(payload: Bytes) -> Result<Self, DecodeError> {
+    pub(crate) fn decode(payload: Bytes) -> Result<Self, DecodeError> {
         let decoder = &mut Decoder::new(payload);
         Ok(Self {
             wall_ms: decoder.u64("wall clock")?,

@@ -41,7 +41,7 @@ const PRIORITY_BYTES: usize = 5;
 
 /// The input of a connection, with a valid authority in each HTTP/2 request.
 #[derive(Debug)]
-pub(super) struct AnyAuthority<S> {
+pub(crate) struct AnyAuthority<S> {
     pub(super) stream: S,
     position: Position,
     fields: Fields,
@@ -76,7 +76,7 @@ struct Head {
 }
 
 impl<S> AnyAuthority<S> {
-    pub(super) fn new(stream: S) -> Self {
+    pub(crate) fn new(stream: S) -> Self {
         let (position, fields) = (Position::Preface(PREFACE), Fields::default());
         Self { stream, position, fields, incomplete: Vec::new(), output: Bytes::new() }
     }

@@ -3,6 +3,7 @@
 //! - [`commands`]: checks, fixes and benchmarks
 //! - [`long_tests`]: long repetitions, outside judges, and tests that need other programs
 //! - [`nightly`]: all checks that are too slow for CI
+//! - [`fuzz`]: runs libFuzzer on the parsers
 //! - [`tidy`]: checks of the repository that the compiler and clippy do not make; `cargo test` runs
 //!   them too
 //! - [`packages`] and [`rehearse`]: tests of the files in `deploy`
@@ -18,6 +19,7 @@
 pub mod commands;
 pub mod dist;
 pub mod freeze;
+pub mod fuzz;
 pub mod kube_schema;
 pub mod long_tests;
 pub mod mutations;

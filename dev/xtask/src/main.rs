@@ -3,7 +3,7 @@
 use std::env;
 
 use anyhow::bail;
-use xtask::{commands, dist, freeze, kube_schema, long_tests, nightly, packages};
+use xtask::{commands, dist, freeze, fuzz, kube_schema, long_tests, nightly, packages};
 
 const USAGE: &str = "usage: cargo xtask COMMAND
   verify [--no-test]    check format, repository rules, clippy, tests and rustdoc; changes no files
@@ -15,6 +15,8 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   soak [ARGS]           run an hour of mixed load with killed nodes, and draw memory, disk, open files and p99; see --help
   range-delete [ARGS]   measure the latency of puts while many keys are deleted (--keys N)
   nightly [--short] [STEP...]  run the checks that are too slow for CI; see docs/explanation/testing.md
+  fuzz [--seconds N] [TARGET...]  fuzz the parsers, each for ten minutes; needs a C++ compiler and openssl
+  fuzz --replay TARGET FILE  run one input that the fuzzer has saved
   crash [TEST] [ARGS]   run fault injection tests; see docs/explanation/testing.md
   acceptance [NAME...]  run outside programs as judges (--store remex|etcd, --program PATH, --timed, --fuzz S, --jobs N),
                         and the tests that need root or other programs (--seed N, --operations N)
@@ -40,6 +42,7 @@ fn main() -> anyhow::Result<()> {
         ["throughput", rest @ ..] => commands::benchmark("comparison", rest),
         ["soak", ..] => commands::benchmark("comparison", &arguments),
         ["range-delete", rest @ ..] => commands::benchmark("range_delete", rest),
+        ["fuzz", rest @ ..] => fuzz::run(rest),
         ["crash", rest @ ..] => long_tests::crash(rest),
         ["acceptance", rest @ ..] => long_tests::acceptance(rest),
         ["upgrade", commit] => long_tests::upgrade(commit),

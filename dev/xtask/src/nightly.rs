@@ -1,12 +1,13 @@
 //! Command `cargo xtask nightly`: the checks that are too slow for `.ci/run`, or whose result changes without a commit.
 //!
-//! It needs root and the programs that `.ci/install-tools` installs.
+//! It needs root, a C++ compiler and the programs that `.ci/install-tools` installs.
 
 use std::time::{Instant, SystemTime};
 
 use anyhow::{bail, ensure};
 
 use crate::commands::{self, cargo, print, print_heading, root, run};
+use crate::fuzz;
 use crate::long_tests::{FUZZER_OPERATIONS, acceptance, crash, test, test_in, upgrade};
 
 /// The commits of the releases before the last one. `.ci/run` upgrades from the last one.
@@ -23,6 +24,8 @@ struct Amounts {
     frame_seeds: &'static str,
     /// Clusters whose nodes are killed and paused under clients of etcd's API.
     etcd_fault_runs: &'static str,
+    /// The time for each fuzz target.
+    fuzz_seconds: &'static str,
 }
 
 const FULL: Amounts = Amounts {
@@ -32,6 +35,7 @@ const FULL: Amounts = Amounts {
     operations: FUZZER_OPERATIONS,
     frame_seeds: "200",
     etcd_fault_runs: "60",
+    fuzz_seconds: fuzz::SECONDS,
 };
 
 const SHORT: Amounts = Amounts {
@@ -41,6 +45,7 @@ const SHORT: Amounts = Amounts {
     operations: "2000",
     frame_seeds: "10",
     etcd_fault_runs: "2",
+    fuzz_seconds: "10",
 };
 
 type Step = fn(&Amounts) -> anyhow::Result<()>;
@@ -70,6 +75,7 @@ const STEPS: &[(&str, Step)] = &[
             &[("REMEX_FUZZ_SEEDS", it.frame_seeds)],
         )
     }),
+    ("fuzz", |it| fuzz::run(&["--seconds", it.fuzz_seconds])),
     ("manifests", |_| commands::rehearse(&["manifests", "--binary", &release_program()?])),
     ("upgrade", |_| EARLIER_RELEASES.into_iter().try_for_each(upgrade)),
     ("without-s3", |_| {

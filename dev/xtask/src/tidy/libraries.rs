@@ -26,10 +26,16 @@ const LIBRARY_RULES: &[LibraryRule] = &[
         reason: "only the messages of the Raft library have a protobuf encoding",
     },
     LibraryRule {
-        libraries: &["rustls", "tokio-rustls", "x509-parser", "yasna"],
+        libraries: &["rustls", "tokio-rustls", "x509-parser"],
         crates: &["remex-tls"],
         allowed_in_tests: false,
         reason: "the TLS libraries are known to remex-tls alone",
+    },
+    LibraryRule {
+        libraries: &["yasna"],
+        crates: &["remex-tls", "remex-fuzz"],
+        allowed_in_tests: false,
+        reason: "remex-tls alone reads DER, and the fuzzer signs its certificates again",
     },
     LibraryRule {
         libraries: &["rcgen"],
@@ -72,7 +78,7 @@ const LIBRARY_RULES: &[LibraryRule] = &[
     },
     LibraryRule {
         libraries: &["anyhow"],
-        crates: &["remex-cli", "remex-sim", "remex-testkit", "comparison", "xtask"],
+        crates: &["remex-cli", "remex-fuzz", "remex-sim", "remex-testkit", "comparison", "xtask"],
         allowed_in_tests: true,
         reason: "a library has an error type of its own, matched exhaustively",
     },

@@ -13,6 +13,8 @@ pub mod adopt;
 pub mod conversion;
 pub mod export;
 mod failure;
+#[doc(hidden)]
+pub mod fuzzing;
 pub mod import;
 pub mod lost_accounts;
 

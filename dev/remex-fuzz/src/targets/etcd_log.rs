@@ -38,10 +38,17 @@ struct Record {
 }
 
 pub(super) fn run(input: &[u8]) -> Result<()> {
+    replay(input).map(drop)
+}
+
+/// Returns the summary that the member would send to the others.
+pub(super) fn replay(input: &[u8]) -> Result<Vec<u8>> {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let member = read_member(input, folder.path())?;
     member.has_old_keys()?;
-    bbolt::read_keys(&member.read_state()?)
+    let state = member.read_state()?;
+    bbolt::read_keys(&state)?;
+    Ok(remex_migrate::fuzzing::summarize(&member, &state))
 }
 
 fn read_member(input: &[u8], folder: &Path) -> Result<EtcdMember> {

@@ -12,13 +12,19 @@ use remex_model::{
 };
 use remex_replica::{SnapshotOffer, SnapshotRequest, Vitals};
 
+use super::etcd_log;
 use crate::fixtures;
 use crate::input::{Input, inactive_damage, part};
 
 const PAYLOAD: u8 = b'P';
+/// The data of a member of etcd, as the nodes compare it in a swap.
+const SUMMARY: u8 = b'S';
 
 pub(super) fn run(input: &[u8]) -> Result<()> {
     let input = Input::split(input);
+    if let [own, other] = Vec::from_iter(input.list(SUMMARY))[..] {
+        remex_migrate::fuzzing::compare(own, other)?;
+    }
     let mut stream = Vec::new();
     for payload in input.list(PAYLOAD) {
         append_frame(&mut stream, payload);
@@ -63,10 +69,20 @@ pub(super) fn seeds() -> Result<Vec<Vec<u8>>> {
     let request = SnapshotRequest { at_least: Index(1), partial: ([2; 32], 3) };
     request.encode(payloads.push_mut(Vec::new()));
     Vitals::default().encode(payloads.push_mut(Vec::new()));
-    Ok(payloads
-        .iter()
-        .map(|payload| [inactive_damage(), part(PAYLOAD, payload)].concat())
-        .collect())
+
+    let mut seeds = vec![sample_summaries()?];
+    for payload in payloads {
+        seeds.push([inactive_damage(), part(PAYLOAD, &payload)].concat());
+    }
+    Ok(seeds)
+}
+
+fn sample_summaries() -> Result<Vec<u8>> {
+    let mut seed = Vec::new();
+    for log in etcd_log::seeds()?.iter().take(2) {
+        seed.extend(part(SUMMARY, &etcd_log::replay(log)?));
+    }
+    Ok(seed)
 }
 
 fn read_commands_of_release() -> Result<Vec<Vec<u8>>> {
@@ -95,8 +111,8 @@ fn sample_handshake(member: &Member) -> Vec<u8> {
     encoder.bytes(b"0.5.0");
     SupportedVersions::OWN.encode(&mut encoder);
     encoder.count(1);
-    encoder.u32(3); // the extension with the commit
-    encoder.bytes(b"1a2b3c4d");
+    encoder.u32(9); // the extension with the exemptions
+    encoder.bytes(b"1 2 in unchecked\n3 4 out differs owner\treason\n");
     out
 }
 

@@ -32,6 +32,6 @@ impl FirstLeader {
     pub(crate) async fn wait(&self, limit: Duration) -> Result<(), Status> {
         let mut receiver = self.is_found.subscribe();
         let finding = receiver.wait_for(|is_found| *is_found);
-        tokio::time::timeout(limit, finding).await.map(drop).map_err(|_| STARTING)
+        tokio::time::timeout(limit, finding).await.map(drop).or(Err(STARTING))
     }
 }

@@ -47,7 +47,7 @@ pub(super) fn rehearse(origin: &Origin, config: &Config) -> Result<Founding, Ope
 }
 
 /// An entry is committed without the learners, so their logs and their data decide nothing.
-fn list_voters(origin: &Origin) -> impl Iterator<Item = &Member> {
+pub(super) fn list_voters(origin: &Origin) -> impl Iterator<Item = &Member> {
     let voters = origin.members.iter().filter(|(_, role)| *role == MemberRole::Voter);
     voters.map(|(member, _)| member)
 }
@@ -259,6 +259,13 @@ mod tests {
             };
             assert_eq!(creator, expected, "{histories}");
         }
+    }
+
+    #[test]
+    fn member_that_has_compacted_all_revisions_of_the_others_does_not_win() {
+        let mut offers = offers(&["xbc", "a", "a"]);
+        offers.get_mut(&NodeId(1)).unwrap().data.as_mut().unwrap().revisions.from = 3;
+        assert!(matches!(decide(&origin(3, &offers), &offers, false), Ok(Decision::Stop(_))));
     }
 
     #[test]

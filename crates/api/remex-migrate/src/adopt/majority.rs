@@ -70,6 +70,14 @@ pub(super) fn choose_creator<'a>(
             .push(format!("{} has committed entries that the majority lacks", ahead.member.name));
         return Err(failure);
     }
+    // Members without a common revision have no difference, but that confirms nothing.
+    if voters.len() > 1 && compare(creator, voters.iter().copied()).confirmed.len() < 2 {
+        let mut failure = explain(voters);
+        failure
+            .reasons
+            .push(format!("no other voter has a revision in common with {}", creator.member.name));
+        return Err(failure);
+    }
     Ok(creator)
 }
 

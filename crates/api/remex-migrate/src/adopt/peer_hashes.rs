@@ -11,6 +11,7 @@ use remex_model::{ClusterId, Member, MemberRole};
 use remex_tls::{NodeTls, Stream, connect_tcp};
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
 
 use super::progress::Progress;
 
@@ -32,6 +33,21 @@ pub(super) struct PeerReport {
     pub(super) lines: Vec<String>,
     /// Whether a voter has other data than this member, and no majority has the same.
     pub(super) is_suspect: bool,
+    /// The voters to which the swap could not connect either, each with the cause.
+    pub(super) unreachable: Vec<String>,
+}
+
+impl PeerReport {
+    /// A port that only closes the connection may belong to a member that already runs Remex.
+    fn note_failure(&mut self, member: &Member, role: MemberRole, error: &io::Error) {
+        let is_refused_by_tls = error.kind() == io::ErrorKind::InvalidData;
+        if role == MemberRole::Voter
+            && (is_refused_by_tls || error.kind() == io::ErrorKind::NotConnected)
+        {
+            self.unreachable
+                .push(format!("cannot connect to the voter at {}: {error}", member.peer_address));
+        }
+    }
 }
 
 struct EtcdHash {
@@ -65,6 +81,7 @@ impl Peers<'_> {
         let own = match self.fetch(own_member, CURRENT).await {
             Ok(own) => own,
             Err(error) => {
+                report.note_failure(own_member, *own_role, &error);
                 report.lines.push(format!(
                     "no other member was compared, because this one has sent no hash: {error}"
                 ));
@@ -83,7 +100,7 @@ impl Peers<'_> {
             progress.check_canceled()?;
             let is_voter = *role == MemberRole::Voter;
             let name = if member.name.is_empty() { &member.peer_address } else { &member.name };
-            report.lines.push(match self.has_same_hash(member, &own).await {
+            let line = match self.has_same_hash(member, &own).await {
                 Ok(true) => {
                     equal_voters += usize::from(is_voter);
                     format!("{name} agrees with this member in {subject}")
@@ -92,8 +109,12 @@ impl Peers<'_> {
                     has_differing_voter |= is_voter;
                     format!("{name} differs from this member in {subject}")
                 }
-                Err(error) => format!("{name} was not compared: {error}"),
-            });
+                Err(error) => {
+                    report.note_failure(member, *role, &error);
+                    format!("{name} was not compared: {error}")
+                }
+            };
+            report.lines.push(line);
         }
         let voters = origin.members.iter().filter(|(_, role)| *role == MemberRole::Voter).count();
         report.is_suspect = has_differing_voter && equal_voters <= voters / 2;
@@ -111,7 +132,9 @@ impl Peers<'_> {
     }
 
     async fn fetch(&self, member: &Member, revision: i64) -> io::Result<EtcdHash> {
-        let sending = self.send(&member.peer_address, revision);
+        let socket = connect(&member.peer_address).await;
+        let socket = socket.map_err(|error| io::Error::new(io::ErrorKind::NotConnected, error))?;
+        let sending = self.send(socket, revision);
         let response = tokio::time::timeout(TIMEOUT, sending).await??;
         let response = String::from_utf8_lossy(&response);
         self.parse(&response, revision).ok_or_else(|| {
@@ -119,20 +142,21 @@ impl Peers<'_> {
         })
     }
 
-    async fn send(&self, address: &str, revision: i64) -> io::Result<Vec<u8>> {
-        let socket = connect_tcp(&*remex_tls::dns::resolve(address).await?).await?;
+    async fn send(&self, socket: TcpStream, revision: i64) -> io::Result<Vec<u8>> {
         let mut stream: Stream = match self.tls {
             Some(tls) => tls.connect_peer(socket).await?.0,
             None => socket.into(),
         };
         let body = format!(r#"{{"revision":{revision}}}"#);
-        // In HTTP/1.0, the response has no chunks, and ends with the connection.
+        // In HTTP/1.0, the response has no chunks.
         let request =
             format!("GET /members/hashkv HTTP/1.0\r\nContent-Length: {}\r\n\r\n{body}", body.len());
         stream.write_all(request.as_bytes()).await?;
         stream.flush().await?;
         let mut response = Vec::new();
-        stream.take(RESPONSE_BYTES_MAX).read_to_end(&mut response).await?;
+        let mut stream = stream.take(RESPONSE_BYTES_MAX);
+        // etcd can keep the connection open for seconds after its response.
+        while !is_complete(&response) && stream.read_buf(&mut response).await? > 0 {}
         Ok(response)
     }
 
@@ -149,4 +173,17 @@ impl Peers<'_> {
             value: body["hash"].as_u64()?,
         })
     }
+}
+
+async fn connect(address: &str) -> io::Result<TcpStream> {
+    let addresses = remex_tls::dns::resolve(address).await?;
+    tokio::time::timeout(TIMEOUT, connect_tcp(&*addresses)).await?
+}
+
+/// Returns whether a response has as long a body as it announces.
+fn is_complete(response: &[u8]) -> bool {
+    let response = String::from_utf8_lossy(response);
+    let Some((head, body)) = response.split_once("\r\n\r\n") else { return false };
+    let announced = format!("content-length: {}", body.len());
+    head.lines().any(|line| line.eq_ignore_ascii_case(&announced))
 }

@@ -233,7 +233,7 @@ impl Run<'_> {
         Ok(Source { origin, etcd, lines })
     }
 
-    /// Fails if this member seems to have wrong data. Returns lines that say what was compared.
+    /// Fails if this member seems to have wrong data, or cannot reach a voter. Returns lines that say what was compared.
     fn compare_members(&self, origin: &Origin, is_running: bool) -> Result<Vec<String>, Failure> {
         if origin.members.len() == 1 {
             return Ok(vec!["etcd has no other member to compare the data with".to_owned()]);
@@ -247,6 +247,12 @@ impl Run<'_> {
         let compared =
             peer_hashes::compare(origin, self.node.security.tls.as_deref(), &self.progress);
         let mut report = compared.map_err(|error| self.adoption.not_converted(&error))?;
+        if !report.unreachable.is_empty() {
+            return Err(self.adoption.refuse(report.unreachable.join(", and ")).remedy(
+                "the swap needs every voter at its first peer URL, so start that member, or check \
+                 the peer certificates and the URLs in: etcdctl member list",
+            ));
+        }
         if report.is_suspect {
             return Err(self.adoption.refuse(report.lines.join(", and ")).remedy(
                 "keep running etcd, and run this command on the other members; if it succeeds on a \

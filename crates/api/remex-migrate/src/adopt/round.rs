@@ -122,7 +122,16 @@ pub(super) async fn ask(adopter: &Adopter, own: &OwnAnswers) -> Result<Decision,
     if !second.failures.is_empty() || list_spans(&offers) != question.spans {
         return Ok(Decision::Repeat);
     }
-    agreement::decide(origin, &offers, adopter.has_tls())
+    let decision = agreement::decide(origin, &offers, adopter.has_tls())?;
+    // The new cluster locks etcd out, so a majority must be able to reach its creator.
+    let voters = Vec::from_iter(agreement::list_voters(origin));
+    let mut silent = voters.clone();
+    silent.retain(|voter| voter.id != origin.id && !adopter.was_contacted_by(voter.id));
+    if matches!(decision, Decision::Create(..)) && 2 * silent.len() >= voters.len() {
+        let describe = |voter: &&Member| format!("{} has not reached this node yet", voter.name);
+        return Ok(Decision::Missing(silent.iter().map(describe).collect()));
+    }
+    Ok(decision)
 }
 
 /// Waits for all responses, unless one shows that the cluster exists already.

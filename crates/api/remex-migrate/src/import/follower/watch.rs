@@ -88,13 +88,13 @@ impl<'f, 'a, D: Destination> Watch<'f, 'a, D> {
                 poll.ended_leases.remove(&change.lease);
             }
         }
-        let mut last = self.follower.destination.position();
+        let next = self.follower.destination.position() + 1;
+        let revisions = changes.chunk_by(|a, b| a.mod_revision == b.mod_revision);
         let mut count = 0;
-        for revision in changes.chunk_by(|a, b| a.mod_revision == b.mod_revision) {
-            if revision[0].mod_revision != last + 1 {
+        for (expected, revision) in (next..).zip(revisions) {
+            if revision[0].mod_revision != expected {
                 break;
             }
-            last += 1;
             count += revision.len();
         }
         let (consecutive, rest) = changes.split_at(count);

@@ -62,6 +62,7 @@ use crate::peers::protocol::handshake::Refusal;
 use crate::peers::protocol::request::PeerRequest;
 pub use crate::peers::protocol::response::Offer;
 use crate::peers::protocol::response::PeerResponse;
+use crate::unpoisoned::lock;
 use crate::{Config, OpenError};
 
 /// The result of asking one member for its offer.
@@ -212,6 +213,11 @@ impl Adopter {
     /// Asks all other members once.
     pub fn ask(&self) -> Responses {
         self.send(&self.addresses, &PeerRequest::Adopt)
+    }
+
+    /// Returns whether a member has reached the peer port of this node.
+    pub fn was_contacted_by(&self, id: NodeId) -> bool {
+        !lock(&self.responder.not_yet_seen).contains(&id)
     }
 
     /// Sends a question to members that have responded with [`Response::Data`].

@@ -85,10 +85,7 @@ pub(super) fn of(
     }
     rules.revocation_list = given.get(list).map(PathBuf::from);
     if rules.revocation_list.is_some() && trusted.is_none() {
-        remarks.push(format!(
-            "--{list} has no effect without --{prefix}trusted-ca-file, because the port asks for no \
-             certificates"
-        ));
+        remarks.push(describe_unused_list(list, prefix));
     }
     // With `--peer-auto-tls`, etcd ignores these files too.
     if verifies_peers {
@@ -96,6 +93,13 @@ pub(super) fn of(
         rules.checks_addresses = !given.is_on("peer-skip-client-san-verification");
     }
     Ok(Some(PortTls { identity, trusted, rules }))
+}
+
+fn describe_unused_list(option: &str, prefix: &str) -> String {
+    format!(
+        "--{option} has no effect without --{prefix}trusted-ca-file, because the port asks for no \
+         certificates"
+    )
 }
 
 fn read_client_identity(given: &Given) -> Result<Option<(PathBuf, PathBuf)>, String> {

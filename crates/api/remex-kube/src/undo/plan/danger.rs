@@ -89,8 +89,8 @@ impl Planner<'_> {
         if has_pods && self.holds_terminating_claim(&change.id).await? {
             return Ok(Some(HOLDS_CLAIM));
         }
-        if change.role() == Role::StatefulSet && !change.ends_object() {
-            return self.find_lower_autoscaler(change.version()).await;
+        if matches!(change.role(), Role::StatefulSet | Role::Deployment) && !change.ends_object() {
+            return self.find_opposed_autoscaler(change).await;
         }
         if change.role() != Role::Autoscaler || change.ends_object() {
             return Ok(None);
@@ -112,19 +112,26 @@ impl Planner<'_> {
         Ok(None)
     }
 
-    /// Finds an autoscaler that would take replicas and their claims from a StatefulSet as soon as that is written.
-    async fn find_lower_autoscaler(
+    /// Finds an autoscaler that would change the replicas of a workload as soon as that is written.
+    async fn find_opposed_autoscaler(
         &mut self,
-        set: &Arc<Version>,
+        change: &Change,
     ) -> Result<Option<&'static str>, Error> {
+        let set = change.version();
         let resource = Resource::new("autoscaling", "horizontalpodautoscalers");
         for current in self.current.all(resource, set.id.namespace.clone()).await? {
             let Some(scaler) = self.afterward(&current.id).await? else { continue };
-            let is_target = scaler.references.iter().any(|it| it.target == set.id);
-            if is_target && loses_claims_at(Arc::clone(set), scaler, "maxReplicas").await? {
+            if scaler.references.iter().all(|it| it.target != set.id) {
+                continue;
+            }
+            if loses_claims_at(Arc::clone(set), Arc::clone(&scaler), "maxReplicas").await? {
                 return Ok(Some(
                     "its autoscaler would scale it down, and it would then delete claims",
                 ));
+            }
+            let change = change.clone();
+            if compute(move || leaves_bounds(&change, &scaler)).await? {
+                return Ok(Some("its autoscaler does not allow the earlier number of replicas"));
             }
         }
         Ok(None)
@@ -203,6 +210,16 @@ impl Planner<'_> {
         }
         Ok(false)
     }
+}
+
+/// Returns whether a row scales a workload to a size that its autoscaler takes back. That one rests at zero replicas.
+fn leaves_bounds(change: &Change, scaler: &Version) -> bool {
+    let number =
+        |version: &Version, field: &str| version.json()["spec"][field].as_u64().unwrap_or(1);
+    let wanted = number(change.version(), "replicas");
+    let is_scaled = change.current.as_ref().is_some_and(|now| number(now, "replicas") != wanted);
+    let allowed = number(scaler, "minReplicas")..=number(scaler, "maxReplicas");
+    is_scaled && wanted > 0 && !allowed.contains(&wanted)
 }
 
 /// Returns whether a StatefulSet deletes claims if it shrinks to this bound of its autoscaler.

@@ -261,7 +261,7 @@ impl Planner<'_> {
         if starts_no_pods {
             return Ok(());
         }
-        let Some(used) = unless(ErrorCode::Compacted, self.earlier.used_by(version).await)? else {
+        let Some(used) = unless(ErrorCode::Compacted, self.list_used(version).await)? else {
             self.leave_out_because(
                 &version.id,
                 "the history of its claims does not go back so far",
@@ -281,7 +281,15 @@ impl Planner<'_> {
                     self.leave_out_without(version, &id)
                 }
                 Need::Excluded => self.warnings.add(Warning::Lacks(id.to_string()), &version.id),
-                Need::Exists(claim) if is_claim => self.check_claim(&claim, version).await?,
+                Need::Exists(claim) if is_claim => {
+                    self.check_claim(&claim, version).await?;
+                    // A StatefulSet gives the claim of a stopping replica to its Pod, with which it would disappear.
+                    if version.role() != Role::Pod
+                        && claim.owners.iter().any(|owner| owner.kind == "Pod")
+                    {
+                        self.compare(&id, Some(format!("needed by {}", version.id))).await?;
+                    }
+                }
                 Need::Exists(secret) if secret.role() == Role::Secret => {
                     let earlier =
                         unless(ErrorCode::Compacted, self.earlier.get_at(&id, version.at).await)?
@@ -295,6 +303,20 @@ impl Planner<'_> {
             }
         }
         Ok(())
+    }
+
+    /// An autoscaler starts replicas, so it needs the claims of its target.
+    async fn list_used(&mut self, version: &Version) -> Result<Vec<ObjectId>, Error> {
+        let mut used = self.earlier.used_by(version).await?;
+        if version.role() == Role::Autoscaler
+            && let Some(reference) = version.references.first()
+            && self.afterward(&reference.target).await?.is_some()
+            && let Some(target) = self.earlier.get_at(&reference.target, version.at).await?
+        {
+            let of_target = self.earlier.used_by(&target).await?;
+            used.extend(of_target.into_iter().filter(|id| Role::of(&id.resource) == Role::Claim));
+        }
+        Ok(used)
     }
 
     /// A workload would run on a newer claim with the same name, which does not have its data.

@@ -398,3 +398,32 @@ async fn final_check_sees_an_empty_selector_and_an_owner_return() {
         assert_eq!(plan.find_missing(&store.call).await.unwrap().len(), 1);
     }
 }
+
+#[tokio::test]
+async fn replicas_return_with_their_claims_and_within_their_bounds() {
+    let store = Store::new().await;
+    let set = |replicas: u64| {
+        let mut set = database();
+        set["spec"]["replicas"] = replicas.into();
+        set
+    };
+    store.put(CLAIM, object("claim", json!({}))).await;
+    store.put(DATABASE, set(1)).await;
+    let scaled = store.put(DATABASE, set(0)).await;
+    store.put(CLAIM, owned("claim", "v1", "Pod", "db-0")).await;
+    assert!(store.order_of(entry(scaled)).await.contains("change persistentvolumeclaim/data-db-0"));
+
+    let path = "horizontalpodautoscalers/shop/db";
+    let scaler = |max| {
+        let target = json!({"kind": "StatefulSet", "name": "db"});
+        object("scaler", json!({"minReplicas": 2, "maxReplicas": max, "scaleTargetRef": target}))
+    };
+    store.put(CLAIM, object("claim", json!({}))).await;
+    store.put(path, scaler(5)).await;
+    assert_eq!(store.left_out_of(entry(scaled)).await, "statefulset/db");
+    let lowered = store.put(path, scaler(2)).await;
+    store.delete(&[CLAIM]).await;
+    assert!(
+        store.order_of(entry(lowered)).await.contains("restore persistentvolumeclaim/data-db-0")
+    );
+}

@@ -1,4 +1,4 @@
-"""Measures what a mirror costs the etcd that it reads. Each case starts a new etcd of one member on loopback."""
+"""Measures what a mirror costs the etcd that it reads. Each case starts a single etcd on loopback."""
 
 import argparse
 import http.client

@@ -18,9 +18,8 @@ use remex_model::mirror::StepKind;
 
 use super::MirrorFollower;
 use super::differences::Differences;
-use super::store::Store;
 use crate::import::follower::diverged;
-use crate::import::link::in_time;
+use crate::import::link::{Link, in_time};
 use crate::import::source::{self, ChangeStream, Scan};
 use crate::import::{Error, Progress};
 
@@ -68,7 +67,7 @@ impl KeyCopy {
         follower: &mut MirrorFollower<'_>,
     ) -> Result<ChangeStream, Error> {
         let result = Box::pin(self.copy_newest(follower)).await;
-        self.keep_if_interrupted(&mut follower.destination, result)
+        self.keep_if_interrupted(follower, result)
     }
 
     /// Copies the keys of an earlier revision. Fails if etcd compacts it meanwhile.
@@ -78,12 +77,12 @@ impl KeyCopy {
         revision: i64,
     ) -> Result<(), Error> {
         let result = Box::pin(self.copy_at(follower, revision)).await;
-        self.keep_if_interrupted(&mut follower.destination, result)
+        self.keep_if_interrupted(follower, result)
     }
 
     fn keep_if_interrupted<T>(
         mut self,
-        store: &mut Store,
+        follower: &mut MirrorFollower<'_>,
         result: Result<T, Error>,
     ) -> Result<T, Error> {
         match &result {
@@ -93,7 +92,7 @@ impl KeyCopy {
             Err(_) if self.differences.bytes > KEPT_BYTES_MAX => {}
             Err(_) => {
                 self.scan.page_size.begin_again();
-                store.interrupted = Some(self);
+                follower.destination.interrupted = Some(self);
             }
             Ok(_) => {}
         }
@@ -181,7 +180,7 @@ impl KeyCopy {
         let end = self.scan.end_of(&page);
         let mut unmatched = BTreeMap::from_iter(page.kvs.iter().map(|kv| (&kv.key, kv)));
         let mut last_stored = self.last_stored.clone();
-        while let Some(old) = stored.next_before(store, end.as_ref()).await? {
+        while let Some(old) = stored.next_before(&mut store.link, end.as_ref()).await? {
             last_stored = old.key.clone();
             match unmatched.remove(&old.key) {
                 Some(new) if *new == old => {}
@@ -296,13 +295,13 @@ impl StoredKeys {
 
     async fn next_before(
         &mut self,
-        store: &mut Store,
+        link: &mut Link,
         end: Option<&Bytes>,
     ) -> Result<Option<KeyValue>, Error> {
         if self.page.is_empty()
             && let Some(after) = self.after.take()
         {
-            let page = store.link.read_keys_after(after).await.map_err(Error::Target)?;
+            let page = link.read_keys_after(after).await.map_err(Error::Target)?;
             if page.more {
                 self.after = page.kvs.last().map(|kv| kv.key.clone());
             }

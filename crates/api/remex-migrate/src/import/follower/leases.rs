@@ -64,21 +64,26 @@ pub(super) async fn find_ended(
         if !needs_all && !follower.leases.is_list_due() {
             return Ok(BTreeSet::new());
         }
-        match follower.request(source::list_leases).await {
+        match add_listed(follower).await {
             Err(Error::Source(status)) if status == Status::PERMISSION_DENIED && !needs_all => {}
-            listed => {
-                let live = listed?;
-                // A lease with a negative id matters only once it has a key.
-                add(follower, live.range(1..).copied().collect()).await?;
-                follower.leases.listed_at = Instant::now();
-                return Ok(&follower.leases.known - &live);
-            }
+            listed => return Ok(&follower.leases.known - &listed?),
         }
     }
     // Newer releases of etcd list their leases only for root.
     let ids = follower.leases.next_to_check();
     let ttls = follower.request(async |source| source::read_ttls(source, ids).await).await?;
     Ok(ttls.into_iter().filter(|(_, ttl)| *ttl <= 0).map(|(id, _)| id).collect())
+}
+
+/// Adds the unknown leases of etcd, and returns all that it has.
+pub(super) async fn add_listed(
+    follower: &mut Follower<'_, impl Destination>,
+) -> Result<BTreeSet<i64>, Error> {
+    let live = follower.request(source::list_leases).await?;
+    // A lease with a negative id matters only once it has a key.
+    add(follower, live.range(1..).copied().collect()).await?;
+    follower.leases.listed_at = Instant::now();
+    Ok(live)
 }
 
 /// Adds the leases of some keys.

@@ -189,6 +189,14 @@ impl<'a, D: Destination> Follower<'a, D> {
             .await
     }
 
+    /// Adds the leases without keys, if etcd lists them for this user.
+    pub(super) async fn add_other_leases(&mut self) -> Result<(), Error> {
+        match leases::add_listed(self).await {
+            Err(Error::Source(status)) if status == Status::PERMISSION_DENIED => Ok(()),
+            listed => listed.map(drop),
+        }
+    }
+
     pub(super) fn show(&self, progress: Progress) {
         (self.reports.progress)(progress);
     }

@@ -220,6 +220,9 @@ impl KeyCopy {
 
     async fn finish(&mut self, follower: &mut MirrorFollower<'_>) -> Result<(), Error> {
         if self.base == 0 {
+            self.write(follower, StepKind::Copy).await?;
+            // The last step makes the mirror look complete.
+            follower.add_other_leases().await?;
             self.write(follower, StepKind::LastCopy).await?;
         } else if self.newest == self.base + 1 && self.differences.bytes > 0 {
             // If only one revision is missing, the differences are exactly its changes.

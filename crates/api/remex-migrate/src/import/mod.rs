@@ -55,7 +55,7 @@ pub enum Error {
     /// A request to etcd has failed.
     #[error("cannot read from etcd: {}", .0.message())]
     Source(Status),
-    /// A request to Remex has failed. [`Code::AlreadyExists`](remex_etcd::Code::AlreadyExists) means that it has keys.
+    /// A request to Remex has failed. [`Code::AlreadyExists`] means that it has keys.
     #[error("cannot import into Remex: {}", .0.message())]
     Target(Status),
     /// The snapshot is invalid, or its file does not work.

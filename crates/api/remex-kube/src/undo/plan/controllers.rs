@@ -148,7 +148,10 @@ impl Planner<'_> {
             if self.is_named(&change.id) {
                 continue;
             }
-            let is_replaceable = self.is_replaceable(change.version()).await?;
+            // Kubernetes cleans up finished Jobs and Pods all the time, so they count only for a user who wants them.
+            let is_leftover =
+                change.version().outcome.is_some() && !self.is_kind_requested(&change.id);
+            let is_replaceable = is_leftover || self.is_replaceable(change.version()).await?;
             self.changes.insert(change.id.clone(), Change { is_replaceable, ..change });
         }
         Ok(())

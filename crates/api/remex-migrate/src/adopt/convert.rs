@@ -50,6 +50,8 @@ pub(super) struct Converter {
     pub(super) conversion: Conversion,
     folder: PathBuf,
     node: Config,
+    /// Whether prepared keys have turned out to have other values than in etcd.
+    has_wrong_values: bool,
 }
 
 impl Converter {
@@ -65,7 +67,12 @@ impl Converter {
             }
             Err(error) => return Err(error),
         };
-        Ok(Self { conversion, folder: folder.to_owned(), node: node.clone() })
+        Ok(Self {
+            conversion,
+            folder: folder.to_owned(),
+            node: node.clone(),
+            has_wrong_values: false,
+        })
     }
 
     /// Converts what etcd has certainly committed: its database, without its log.
@@ -84,6 +91,9 @@ impl Converter {
         if etcd.oldest() <= etcd.newest_stored() {
             self.advance(etcd, etcd.newest_stored(), progress)?;
         }
+        if self.has_wrong_values {
+            return self.discard(progress)?.convert_stored(etcd, progress);
+        }
         Ok(self)
     }
 
@@ -97,7 +107,7 @@ impl Converter {
         before_log: fn(&mut Conversion) -> io::Result<()>,
     ) -> io::Result<Self> {
         let expected: KeySum = etcd.outlines().map(summand).collect();
-        if self.add_log(etcd, progress, before_log)? == expected {
+        if self.add_log(etcd, progress, before_log)? == expected && !self.has_wrong_values {
             return Ok(self);
         }
         // The prepared data is from another history with the same revisions, for example from before a restore.
@@ -170,7 +180,7 @@ impl Converter {
     fn discard(self, progress: &Progress) -> io::Result<Self> {
         progress
             .say("the prepared data does not belong to the present data of etcd, and is replaced");
-        let Self { conversion, folder, node } = self;
+        let Self { conversion, folder, node, .. } = self;
         drop(conversion);
         Conversion::remove(&folder)?;
         Self::open(&folder, &node, progress)
@@ -195,6 +205,7 @@ impl Converter {
 
         // etcd lacks the revisions that follow the prepared one, so the conversion jumps to the start of the history.
         let mut first = etcd.as_of(etcd.oldest())?;
+        let expected: KeySum = first.outlines().map(summand).collect();
         // A watch can start at this revision only if its changes get a step of their own. The copy of all other keys
         // then has the revision before it.
         let last_changes = first.last_changes(FIRST_REVISION_BYTES_MAX)?;
@@ -217,6 +228,8 @@ impl Converter {
             };
             self.conversion.apply(&step)?;
         }
+        // The final sum would miss a wrong value that a later revision overwrites. An empty store has the revision 1.
+        self.has_wrong_values = prepared > Revision(1) && self.conversion.key_sum() != expected;
         // `first` has the names of all keys in memory.
         drop(first);
         self.repeat(etcd, through, progress)

@@ -111,7 +111,9 @@ impl Peers<'_> {
                 }
                 Err(error) => {
                     report.note_failure(member, *role, &error);
-                    format!("{name} was not compared: {error}")
+                    format!(
+                        "{name} was not compared: {error}; only the swap compares a member that already runs Remex"
+                    )
                 }
             };
             report.lines.push(line);
@@ -132,25 +134,35 @@ impl Peers<'_> {
     }
 
     async fn fetch(&self, member: &Member, revision: i64) -> io::Result<EtcdHash> {
-        let socket = connect(&member.peer_address).await;
-        let socket = socket.map_err(|error| io::Error::new(io::ErrorKind::NotConnected, error))?;
-        let sending = self.send(socket, revision);
-        let response = tokio::time::timeout(TIMEOUT, sending).await??;
+        let body = format!(r#"{{"revision":{revision}}}"#);
+        let Some(response) = self.get(member, "/members/hashkv", &body).await? else {
+            // A large database can take longer, but then the member still responds to other requests.
+            return Err(match self.get(member, "/version", "").await? {
+                Some(_) => io::ErrorKind::TimedOut.into(),
+                None => io::Error::new(io::ErrorKind::NotConnected, "it does not respond"),
+            });
+        };
         let response = String::from_utf8_lossy(&response);
         self.parse(&response, revision).ok_or_else(|| {
             io::Error::other("it lacks the revision, or does not run an etcd of this cluster")
         })
     }
 
-    async fn send(&self, socket: TcpStream, revision: i64) -> io::Result<Vec<u8>> {
+    /// Returns `None` if the response takes too long.
+    async fn get(&self, member: &Member, path: &str, body: &str) -> io::Result<Option<Vec<u8>>> {
+        let socket = connect(&member.peer_address).await;
+        let socket = socket.map_err(|error| io::Error::new(io::ErrorKind::NotConnected, error))?;
+        tokio::time::timeout(TIMEOUT, self.send(socket, path, body)).await.ok().transpose()
+    }
+
+    async fn send(&self, socket: TcpStream, path: &str, body: &str) -> io::Result<Vec<u8>> {
         let mut stream: Stream = match self.tls {
             Some(tls) => tls.connect_peer(socket).await?.0,
             None => socket.into(),
         };
-        let body = format!(r#"{{"revision":{revision}}}"#);
         // In HTTP/1.0, the response has no chunks.
         let request =
-            format!("GET /members/hashkv HTTP/1.0\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+            format!("GET {path} HTTP/1.0\r\nContent-Length: {}\r\n\r\n{body}", body.len());
         stream.write_all(request.as_bytes()).await?;
         stream.flush().await?;
         let mut response = Vec::new();

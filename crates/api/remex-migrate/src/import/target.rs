@@ -347,7 +347,11 @@ impl Destination for Target {
     }
 
     async fn end_leases(&mut self, ids: &[i64]) -> Result<(), Error> {
-        let ended = Vec::from_iter(ids.iter().filter_map(|id| self.leases.remove_entry(id)));
+        let mut ended = Vec::new();
+        for id in ids {
+            self.leases.remove(id);
+            ended.push((*id, TTL_MIN_S));
+        }
         self.write_leases(&ended, None).await
     }
 

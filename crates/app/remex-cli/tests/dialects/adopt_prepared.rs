@@ -123,9 +123,11 @@ fn delete_that_etcd_has_compacted_since_the_preparation_takes_effect() {
 fn preparation_from_another_history_with_the_same_revisions_is_replaced() {
     let histories = [
         // Only the history shows the difference.
-        ["put /b old", "put /a other", "put /a new"],
+        vec!["put /b old", "put /a other", "put /a new"],
         // Only the sum of the keys shows it.
-        ["put /b other", "put /a old", "put /a new"],
+        vec!["put /b other", "put /a old", "put /a new"],
+        // Only the keys at the compaction show it.
+        vec!["put /b other", "put /a old", "put /c 1", "put /c 2", "compact 5", "put /b new"],
     ];
     for history in histories {
         let mut members = Members::start(1, "");

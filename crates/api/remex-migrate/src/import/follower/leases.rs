@@ -17,6 +17,10 @@ use crate::import::source::{self, CONCURRENT_REQUESTS};
 /// Each lease adds this time to the interval between two lists. Listing it costs etcd a few microseconds.
 const PAUSE_PER_LEASE: Duration = Duration::from_millis(1);
 
+/// The switch reads the time to live of this many leases again, because clients are waiting. It takes the lowest ids, which clients
+/// have most likely chosen themselves.
+const REFRESHED_MAX: usize = 4096;
+
 pub(in crate::import) struct Leases {
     /// The ids of the leases in the destination.
     pub(in crate::import) known: BTreeSet<i64>,
@@ -60,6 +64,13 @@ pub(super) async fn find_ended(
     follower: &mut Follower<'_, impl Destination>,
     needs_all: bool,
 ) -> Result<BTreeSet<i64>, Error> {
+    if needs_all {
+        // Clients of Remex can grant and revoke leases without keys, and such a lease of etcd may have been granted again.
+        let listed = source::list_leases(follower.destination.link()).await;
+        let Leases { known, reused, .. } = &mut follower.leases;
+        *known = listed.map_err(Error::Target)?;
+        reused.extend(known.iter().take(REFRESHED_MAX));
+    }
     if needs_all || follower.leases.checked.is_none() {
         if !needs_all && !follower.leases.is_list_due() {
             return Ok(BTreeSet::new());

@@ -107,7 +107,7 @@ fn describe_missing(voter: &Member, failures: &BTreeMap<String, String>) -> Stri
 
 /// Founds a cluster: returns its first membership, and the term and the index after which its log begins.
 fn found(origin: &Origin, offers: &Offers, has_tls: bool) -> Result<Founding, OpenError> {
-    // Some clients ignore a member whose term is lower than one that they have seen with the same cluster id.
+    // Some clients ignore a member whose term is lower than a term that they have seen with the same cluster id.
     let mut term = Term(1);
     for participant in offers.values() {
         term = term.max(participant.offer.term);

@@ -291,7 +291,7 @@ impl Run<'_> {
                 EtcdMember::read_running(&database, &adoption.wal_dir, copy, &may_continue);
             let found = match member {
                 Ok(mut member) => {
-                    // etcd has had the time to store the effect of an entry, so one that still blocks has probably none.
+                    // By now, etcd has stored the effect of each entry. So an entry that still blocks has probably changed nothing.
                     // A mistake is harmless, because a rehearsal keeps nothing from the log.
                     member.skips_unknown = attempts == ATTEMPTS;
                     adoption.examine(member)

@@ -1,6 +1,6 @@
 //! [`Target`]: writes to Remex in steps, and keeps the imported leases alive.
 //!
-//! It stores no position in the cluster, so it also serves one that cannot be a [`Mirror`](super::Mirror).
+//! It stores no position in Remex, so it also serves a cluster that cannot be a [`Mirror`](super::Mirror).
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -58,7 +58,7 @@ async fn is_in_dns(names: &[Name<'_>], ip: IpAddr) -> Result<bool, LookupError> 
     if patterns.is_empty() {
         return Ok(false);
     }
-    // All lookups run at once, so that a slow one does not delay the one that matches.
+    // All lookups run at once, so that a slow lookup does not delay a match.
     let mut lookups = FuturesUnordered::new();
     for host in patterns.iter().filter(|it| !it.starts_with("*.")).take(LOOKUPS_MAX) {
         lookups.push(has_address(host, ip).left_future());

@@ -10,7 +10,7 @@ use crate::disk::file_ops::read_file;
 
 pub(crate) const COMPARISON: &str = "adopted-comparison";
 
-/// The result of comparing each member of the other store with the one that has created the cluster.
+/// The result of comparing each member of the other store with the creator of the cluster.
 // Exhaustive: only `remex-migrate` uses it, through a hidden module.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Comparison {

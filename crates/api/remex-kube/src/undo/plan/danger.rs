@@ -99,7 +99,7 @@ impl Planner<'_> {
             if self.holds_terminating_claim(id).await? {
                 return Ok(Some(HOLDS_CLAIM));
             }
-            // A StatefulSet that returns with its autoscaler has the size that this one has chosen.
+            // A StatefulSet that returns with its autoscaler has the size that the autoscaler has chosen.
             let returns_too =
                 change.action() == Action::Restore && self.current.get_alive(id).await?.is_none();
             let Some(target) = self.afterward(id).await? else { continue };
@@ -212,7 +212,7 @@ impl Planner<'_> {
     }
 }
 
-/// Returns whether a row scales a workload to a size that its autoscaler takes back. That one rests at zero replicas.
+/// Returns whether a row scales a workload to a size that its autoscaler takes back. An autoscaler ignores zero replicas.
 fn leaves_bounds(change: &Change, scaler: &Version) -> bool {
     let number =
         |version: &Version, field: &str| version.json()["spec"][field].as_u64().unwrap_or(1);

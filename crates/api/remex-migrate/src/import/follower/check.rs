@@ -1,4 +1,4 @@
-//! Checks after each new connection that etcd is still the one that the destination has followed.
+//! Checks after each new connection that etcd was not restored or replaced.
 //!
 //! A restored etcd keeps its cluster id, and soon has the same revisions again, so only the keys show it. The check compares the
 //! revisions and the version of every key. It compares values only for the newest keys, because a restore loses the

@@ -1,7 +1,7 @@
 //! [`DataSummary`]: what a member of etcd tells the others about its data, so that they can compare it with theirs.
 //!
 //! Healthy members differ in many ways: in the ends of their logs, in their compactions, and in the salts of passwords.
-//! So two members are compared at their *common entry*, which is the last one that both logs have, and only in what
+//! So two members are compared at their *common entry*, which is the last entry in both logs, and only in what
 //! both still know about that moment.
 
 use std::collections::{BTreeMap, BTreeSet};

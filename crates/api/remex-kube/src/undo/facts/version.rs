@@ -77,6 +77,8 @@ pub(in crate::undo) struct Version {
     pub(in crate::undo) labels: Value,
     /// The Helm release to which it belongs.
     pub(in crate::undo) release: Option<Release>,
+    /// Whether Helm has created it as a hook, which does not name its release.
+    pub(in crate::undo) is_hook: bool,
     pub(in crate::undo) owners: Vec<Owner>,
     /// The objects that it names in its fields, such as the Secrets of a Pod.
     pub(in crate::undo) references: Vec<Reference>,
@@ -137,6 +139,7 @@ impl Version {
             uid: text(&metadata["uid"]),
             identity: text(&metadata["uid"]).as_deref().map(Identity::of),
             labels: labels(metadata),
+            is_hook: metadata["annotations"]["helm.sh/hook"].is_string(),
             is_precious: role.holds_data()
                 || metadata["annotations"]["helm.sh/resource-policy"] == "keep",
             needs_cleanup: needs_cleanup(role, json),

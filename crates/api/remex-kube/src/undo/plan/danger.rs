@@ -16,8 +16,9 @@ pub(super) const CLAIM_POLICY: &str = "persistentVolumeClaimRetentionPolicy";
 pub(super) const HOLDS_CLAIM: &str =
     "it could end the last Pod that keeps a terminating claim from being erased";
 
-/// The fields that limit how long finished Jobs stay.
-const JOB_RETENTION: [&str; 3] = [
+/// The fields that limit how long Jobs and Pods run, and stay afterward.
+const LIFETIMES: [&str; 4] = [
+    "/spec/activeDeadlineSeconds",
     "/spec/ttlSecondsAfterFinished",
     "/spec/successfulJobsHistoryLimit",
     "/spec/failedJobsHistoryLimit",
@@ -89,6 +90,14 @@ impl Planner<'_> {
         if has_pods && self.holds_terminating_claim(&change.id).await? {
             return Ok(Some(HOLDS_CLAIM));
         }
+        if change.role().is_workload()
+            && change.action() == Action::Change
+            && self.uses_claim_of_pod(&change.id).await?
+        {
+            return Ok(Some(
+                "it could end a Pod that owns a claim, which Kubernetes would then delete",
+            ));
+        }
         if matches!(change.role(), Role::StatefulSet | Role::Deployment) && !change.ends_object() {
             return self.find_opposed_autoscaler(change).await;
         }
@@ -118,6 +127,10 @@ impl Planner<'_> {
         change: &Change,
     ) -> Result<Option<&'static str>, Error> {
         let set = change.version();
+        // A Deployment that returns has no claims to lose and no replicas to change, so a whole namespace needs no search.
+        if change.role() == Role::Deployment && change.current.is_none() {
+            return Ok(None);
+        }
         let resource = Resource::new("autoscaling", "horizontalpodautoscalers");
         for current in self.current.all(resource, set.id.namespace.clone()).await? {
             let Some(scaler) = self.afterward(&current.id).await? else { continue };
@@ -139,16 +152,23 @@ impl Planner<'_> {
 
     /// Returns whether an object uses a terminating claim that is not in the list.
     pub(super) async fn holds_terminating_claim(&mut self, id: &ObjectId) -> Result<bool, Error> {
-        let Some(user) = self.current.get_alive(id).await? else { return Ok(false) };
+        Ok(self.unlisted_claims_of(id).await?.iter().any(|claim| claim.is_deleting))
+    }
+
+    async fn uses_claim_of_pod(&mut self, id: &ObjectId) -> Result<bool, Error> {
+        let claims = self.unlisted_claims_of(id).await?;
+        Ok(claims.iter().flat_map(|claim| &claim.owners).any(|owner| owner.kind == "Pod"))
+    }
+
+    async fn unlisted_claims_of(&mut self, id: &ObjectId) -> Result<Vec<Arc<Version>>, Error> {
+        let mut claims = Vec::new();
+        let Some(user) = self.current.get_alive(id).await? else { return Ok(claims) };
         for id in self.current.used_by(&user).await? {
-            if Role::of(&id.resource) != Role::Claim || self.changes.contains_key(&id) {
-                continue;
-            }
-            if self.current.get(&id).await?.is_some_and(|claim| claim.is_deleting) {
-                return Ok(true);
+            if Role::of(&id.resource) == Role::Claim && !self.changes.contains_key(&id) {
+                claims.extend(self.current.get(&id).await?);
             }
         }
-        Ok(false)
+        Ok(claims)
     }
 
     /// Returns an object as it will be after the undo.
@@ -241,9 +261,14 @@ async fn loses_claims_at(
 fn find_loss(current: &Version, wanted: &Version, is_requested: bool) -> Option<&'static str> {
     for owner in &wanted.owners {
         let is_new = current.owners.iter().all(|it| it.identity != owner.identity);
-        let ends_by_itself = matches!(owner.kind.as_str(), "Job" | "Pod");
-        if is_new && ends_by_itself && current.role() != Role::Pod {
+        if is_new && ends_by_itself(&owner.kind) && current.role() != Role::Pod {
             return Some("it would belong to a Job or a Pod, and be deleted when that ends");
+        }
+        // Any owner further up may be about to end.
+        if is_new && current.is_precious && !is_requested {
+            return Some(
+                "it would be deleted with an owner again, and you have not selected it by its kind or name",
+            );
         }
     }
     let is_lowered = |pointer: &&str| {
@@ -253,8 +278,18 @@ fn find_loss(current: &Version, wanted: &Version, is_requested: bool) -> Option<
         limit(wanted) < limit(current)
     };
     match current.role() {
-        Role::Job | Role::CronJob if JOB_RETENTION.iter().any(is_lowered) => {
-            Some("finished Jobs would be deleted sooner, with all that they own")
+        Role::Job | Role::CronJob | Role::Pod if LIFETIMES.iter().any(is_lowered) => {
+            Some("Jobs or Pods would end sooner, with all that they own")
+        }
+        Role::Node if gains_evicting_taint(&current.json(), &wanted.json()) => {
+            Some("its taint NoExecute would delete running Pods, with all that they own")
+        }
+        Role::Volume
+            if !is_requested && wanted.is_erased_with_claim && !current.is_erased_with_claim =>
+        {
+            Some(
+                "it would be erased with its claim again, and you have not selected it by its kind or name",
+            )
         }
         Role::Definition if !is_requested && narrows_schema(&current.json(), &wanted.json()) => {
             Some(
@@ -263,6 +298,15 @@ fn find_loss(current: &Version, wanted: &Version, is_requested: bool) -> Option<
         }
         _ => None,
     }
+}
+
+fn ends_by_itself(kind: &str) -> bool {
+    matches!(kind, "Job" | "Pod")
+}
+
+fn gains_evicting_taint(current: &Value, wanted: &Value) -> bool {
+    let is_new = |taint: &Value| items(&current["spec"]["taints"]).all(|it| it != taint);
+    items(&wanted["spec"]["taints"]).any(|taint| taint["effect"] == "NoExecute" && is_new(taint))
 }
 
 /// Compares the versions that two definitions have in common.

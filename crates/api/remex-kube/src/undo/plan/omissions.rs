@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use remex_model::Error;
+use serde_json::Value;
 
-use super::Planner;
 use super::select::Selected;
+use super::{Planner, Sides};
 use crate::undo::facts::{Role, Version, containers};
 use crate::undo::read::Source;
 use crate::undo::read::deletions::SAME_COMMAND_MS;
@@ -30,6 +31,8 @@ impl Planner<'_> {
                 self.leave_out_because(id, MAY_BELONG);
             }
         }
+        self.name_changed_hooks().await?;
+        self.name_lost_tokens(selected).await?;
         self.name_deleted_neighbors(selected).await?;
         let together = &self.goal.deleted_together;
         let Some((first, _)) = together.iter().min_by_key(|(_, intact_at)| **intact_at) else {
@@ -44,6 +47,62 @@ impl Planner<'_> {
         }) {
             if !self.is_decided(id) && self.current.get_alive(id).await?.is_none() {
                 self.warnings.add(Warning::DeletedTogether, id);
+            }
+        }
+        Ok(())
+    }
+
+    /// Helm replaces the hooks of a release, such as a ConfigMap, without a record of them.
+    async fn name_changed_hooks(&mut self) -> Result<(), Error> {
+        let Some(release) = &self.goal.selection.release else { return Ok(()) };
+        for sketch in &self.survey().await?.sketches {
+            let id = &sketch.id;
+            let is_lasting_hook =
+                sketch.is_hook && !matches!(Role::of(&id.resource), Role::Job | Role::Pod);
+            if !is_lasting_hook
+                || id.namespace != release.namespace
+                || self.is_decided(id)
+                || !self.goal.requested.contains(id)
+            {
+                continue;
+            }
+            let Some(before) = self.earlier.get(id).await? else { continue };
+            let instance = before.labels["app.kubernetes.io/instance"].as_str();
+            let after = self.read_after(id, self.goal.entry.unwrap_or(self.current.at)).await?;
+            // Each command creates its hooks again, so their metadata always differs.
+            let differs =
+                after.is_none_or(|after| without_metadata(&after) != without_metadata(&before));
+            if differs && instance.is_none_or(|name| name == release.name) {
+                self.leave_out_because(
+                    id,
+                    "it is a hook of Helm, which does not record its release",
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// A service account that Kubernetes has created again has another UID, for which the earlier tokens are not valid.
+    async fn name_lost_tokens(&mut self, selected: &Selected) -> Result<(), Error> {
+        let mut replaced = BTreeSet::new();
+        for id in
+            selected.objects.keys().filter(|id| Role::of(&id.resource) == Role::ServiceAccount)
+        {
+            if let Sides { current: Some(now), earlier: Some(then) } = self.read(id).await?
+                && now.is_automatic
+                && !now.is_same_object(&then)
+                && !self.is_excluded(id)
+            {
+                replaced.extend(then.identity.clone());
+            }
+        }
+        if replaced.is_empty() {
+            return Ok(());
+        }
+        let survey = self.survey().await?;
+        for token in survey.dependents(replaced.into_iter().collect()) {
+            if !self.is_decided(&token.id) && self.current.get_alive(&token.id).await?.is_none() {
+                self.leave_out_because(&token.id, "its service account has another UID now");
             }
         }
         Ok(())
@@ -201,4 +260,13 @@ impl Planner<'_> {
         }
         Ok(())
     }
+}
+
+fn without_metadata(version: &Version) -> Value {
+    let mut json = version.json();
+    if let Some(fields) = json.as_object_mut() {
+        fields.remove("metadata");
+        fields.remove("status");
+    }
+    json
 }

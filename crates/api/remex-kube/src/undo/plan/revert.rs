@@ -18,8 +18,11 @@ use crate::undo::warnings::Warning;
 use crate::{Object, ObjectDifference, ObjectId, View};
 
 /// Parts of JSON Pointers whose fields the API server validates together: a request with its limit, a mount with its volume,
-/// the parts of a strategy, and all of a Service with its type. A controller derives the rules of a role from its aggregation.
-const COUPLED_FIELDS: [(&str, &str); 6] = [
+/// the two sources of a variable, the parts of a strategy, and all of a Service with its type.
+/// A controller derives the rules of a role from its aggregation.
+const COUPLED_FIELDS: [(&str, &str); 8] = [
+    ("/value", "/valueFrom"),
+    ("/valueFrom", "/value"),
     ("/aggregationRule", "/rules"),
     ("/spec/strategy", "/spec/strategy"),
     ("/resources/limits", "/resources/requests"),

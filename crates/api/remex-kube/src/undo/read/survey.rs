@@ -28,6 +28,7 @@ pub(in crate::undo) struct Sketch {
     pub(in crate::undo) is_readable: bool,
     /// Whether a built-in controller makes it from its owner.
     pub(in crate::undo) is_derived: bool,
+    pub(in crate::undo) is_hook: bool,
     pub(in crate::undo) owners: Vec<Identity>,
     pub(in crate::undo) references: Vec<ObjectId>,
     pub(in crate::undo) release: Option<Release>,
@@ -157,6 +158,7 @@ impl Survey {
                 self.sketches.push(Sketch {
                     is_readable: version.is_readable(),
                     is_derived: version.is_derived(),
+                    is_hook: version.is_hook,
                     owners: version.owners.into_iter().map(|owner| owner.identity).collect(),
                     references: version.references.into_iter().map(|it| it.target).collect(),
                     created: version.record.create_revision,

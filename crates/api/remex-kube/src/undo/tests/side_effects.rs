@@ -216,8 +216,10 @@ async fn claim_does_not_get_an_owner_that_was_deleted_since_the_preview() {
     let store = Store::new().await;
     store.put(WEB, object("web", json!({}))).await;
     store.put(CLAIM, owned("claim", "apps/v1", "Deployment", "web")).await;
-    let plan =
-        entry(store.put(CLAIM, object("claim", json!({}))).await).plan(&store.call).await.unwrap();
+    let plan = entry_of(kinds("pvc"), store.put(CLAIM, object("claim", json!({}))).await)
+        .plan(&store.call)
+        .await
+        .unwrap();
     store.delete(&[WEB]).await;
     assert_eq!(store.apply(&plan).await.unwrap_err().code, ErrorCode::RevisionMismatch);
 }
@@ -247,6 +249,8 @@ async fn change_after_which_a_controller_ends_a_claim_is_left_out() {
     for (path, earlier, later) in [
         (WEB, json!({}), json!({"template": pod})),
         ("horizontalpodautoscalers/shop/db", scaler(1), scaler(2)),
+        ("jobs/shop/b", json!({"activeDeadlineSeconds": 1}), json!({})),
+        ("minions/a", json!({"taints": [{"effect": "NoExecute"}]}), json!({})),
         ("jobs/shop/a", json!({"ttlSecondsAfterFinished": 1}), json!({})),
         (
             "cronjobs/shop/a",
@@ -426,4 +430,42 @@ async fn replicas_return_with_their_claims_and_within_their_bounds() {
     assert!(
         store.order_of(entry(lowered)).await.contains("restore persistentvolumeclaim/data-db-0")
     );
+}
+
+#[tokio::test]
+async fn data_keeps_its_protection_unless_it_is_selected() {
+    let store = Store::new().await;
+    store.put(WEB, object("web", json!({}))).await;
+    store.put(CLAIM, owned("claim", "apps/v1", "Deployment", "web")).await;
+    store.put(VOLUME, volume("Delete", "claim")).await;
+    for rescue in [
+        store.put(CLAIM, object("claim", json!({}))).await,
+        store.put(VOLUME, volume("Retain", "claim")).await,
+    ] {
+        assert_ne!(store.left_out_of(entry(rescue)).await, "");
+        assert_eq!(store.left_out_of(entry_of(kinds("pvc,pv"), rescue)).await, "");
+    }
+    store.put(CLAIM, owned("claim", "v1", "Pod", "web-1")).await;
+    let pod = json!({"spec": {"volumes": [{"persistentVolumeClaim": {"claimName": "data-db-0"}}]}});
+    let rollout = store.put(WEB, object("web", json!({"template": pod}))).await;
+    assert_eq!(store.left_out_of(entry(rollout)).await, "deployment/web");
+}
+
+#[tokio::test]
+async fn release_names_a_hook_with_other_content() {
+    let store = Store::new().await;
+    let hook = |uid, value| {
+        with_metadata(
+            object(uid, json!({"a": value})),
+            "annotations",
+            json!({"helm.sh/hook": "pre-upgrade"}),
+        )
+    };
+    let to = store.put(SECRET, hook("first", 1)).await;
+    store.put(WEB, of_release("web")).await;
+    let release = || undo_of(Selector { release: Some("web".to_owned()), ..in_shop() }, to);
+    store.put(SECRET, hook("second", 1)).await;
+    assert_eq!(store.left_out_of(release()).await, "");
+    store.put(SECRET, hook("third", 2)).await;
+    assert_eq!(store.left_out_of(release()).await, "secret/a");
 }

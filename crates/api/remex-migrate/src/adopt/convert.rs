@@ -50,6 +50,8 @@ pub(super) struct Converter {
     pub(super) conversion: Conversion,
     folder: PathBuf,
     node: Config,
+    /// Whether the conversion continues with the data of an earlier run.
+    is_prepared: bool,
     /// Whether prepared keys have turned out to have other values than in etcd.
     has_wrong_values: bool,
 }
@@ -68,6 +70,7 @@ impl Converter {
             Err(error) => return Err(error),
         };
         Ok(Self {
+            is_prepared: conversion.revision() > Revision(1),
             conversion,
             folder: folder.to_owned(),
             node: node.clone(),
@@ -81,8 +84,31 @@ impl Converter {
         etcd: &EtcdSnapshot,
         progress: &Progress,
     ) -> io::Result<Self> {
-        if self.has_other_source(etcd) || !self.is_part_of(etcd)? {
+        let added = self.add_stored(etcd, progress);
+        if !self.may_keep(added, progress)? {
             self = self.discard(progress)?;
+            self.add_stored(etcd, progress)?;
+        }
+        Ok(self)
+    }
+
+    /// Returns whether the conversion is usable after a step. A failure may come from damage in the prepared data, which
+    /// only saves time.
+    fn may_keep(&self, is_equal: io::Result<bool>, progress: &Progress) -> io::Result<bool> {
+        match is_equal {
+            Err(error) if self.is_prepared && error.kind() != io::ErrorKind::StorageFull => {
+                progress.check_canceled()?;
+                progress.say(&format!("cannot continue with the prepared data: {error}"));
+                Ok(false)
+            }
+            is_equal => Ok(is_equal? && !self.has_wrong_values),
+        }
+    }
+
+    /// Repeats the revisions in etcd's database. Returns false if the prepared data does not belong to it.
+    fn add_stored(&mut self, etcd: &EtcdSnapshot, progress: &Progress) -> io::Result<bool> {
+        if self.is_prepared && (self.has_other_source(etcd) || !self.is_part_of(etcd)?) {
+            return Ok(false);
         }
         let through = etcd.newest_stored().get().cast_signed();
         let source = etcd.sums.of(Span { from: etcd.first_summed, through });
@@ -91,10 +117,7 @@ impl Converter {
         if etcd.oldest() <= etcd.newest_stored() {
             self.advance(etcd, etcd.newest_stored(), progress)?;
         }
-        if self.has_wrong_values {
-            return self.discard(progress)?.convert_stored(etcd, progress);
-        }
-        Ok(self)
+        Ok(true)
     }
 
     /// After [`Converter::convert_stored`], adds the writes in etcd's log, and proves that the keys are those of etcd.
@@ -107,7 +130,8 @@ impl Converter {
         before_log: fn(&mut Conversion) -> io::Result<()>,
     ) -> io::Result<Self> {
         let expected: KeySum = etcd.outlines().map(summand).collect();
-        if self.add_log(etcd, progress, before_log)? == expected && !self.has_wrong_values {
+        let is_equal = self.add_log(etcd, progress, before_log).map(|sum| sum == expected);
+        if self.may_keep(is_equal, progress)? {
             return Ok(self);
         }
         // The prepared data is from another history with the same revisions, for example from before a restore.

@@ -142,10 +142,19 @@ impl Peers<'_> {
                 None => io::Error::new(io::ErrorKind::NotConnected, "it does not respond"),
             });
         };
-        let response = String::from_utf8_lossy(&response);
-        self.parse(&response, revision).ok_or_else(|| {
-            io::Error::other("it lacks the revision, or does not run an etcd of this cluster")
-        })
+        if let Some(hash) = self.parse(&response, revision) {
+            return Ok(hash);
+        }
+        // An error about the revision has no header with the cluster.
+        let members = self.get(member, "/members", "").await?.unwrap_or_default();
+        let cluster = Response::parse(&members).and_then(|response| response.cluster);
+        if cluster.is_some_and(|cluster| cluster != self.cluster.get()) {
+            return Err(io::Error::new(
+                io::ErrorKind::NotConnected,
+                "it runs an etcd of another cluster",
+            ));
+        }
+        Err(io::Error::other("it lacks the revision, or does not run etcd"))
     }
 
     /// Returns `None` if the response takes too long.
@@ -172,11 +181,10 @@ impl Peers<'_> {
         Ok(response)
     }
 
-    fn parse(&self, response: &str, wanted: i64) -> Option<EtcdHash> {
-        let (head, body) = response.split_once("\r\n\r\n")?;
-        let cluster = format!("x-etcd-cluster-id: {:x}", self.cluster.get());
-        head.lines().find(|line| line.eq_ignore_ascii_case(&cluster))?;
-        let body: Value = serde_json::from_str(body).ok()?;
+    fn parse(&self, response: &[u8], wanted: i64) -> Option<EtcdHash> {
+        let response =
+            Response::parse(response).filter(|it| it.cluster == Some(self.cluster.get()))?;
+        let body: Value = serde_json::from_slice(response.body).ok()?;
         let current = body["header"]["revision"].as_i64()?;
         Some(EtcdHash {
             revision: if wanted == CURRENT { current } else { wanted },
@@ -194,8 +202,29 @@ async fn connect(address: &str) -> io::Result<TcpStream> {
 
 /// Returns whether a response has as long a body as it announces.
 fn is_complete(response: &[u8]) -> bool {
-    let response = String::from_utf8_lossy(response);
-    let Some((head, body)) = response.split_once("\r\n\r\n") else { return false };
-    let announced = format!("content-length: {}", body.len());
-    head.lines().any(|line| line.eq_ignore_ascii_case(&announced))
+    Response::parse(response).is_some_and(|it| it.announced_bytes == Some(it.body.len() as u64))
+}
+
+struct Response<'a> {
+    cluster: Option<u64>,
+    announced_bytes: Option<u64>,
+    body: &'a [u8],
+}
+
+impl<'a> Response<'a> {
+    fn parse(bytes: &'a [u8]) -> Option<Self> {
+        let mut headers = [httparse::EMPTY_HEADER; 32];
+        let mut head = httparse::Response::new(&mut headers);
+        let Ok(httparse::Status::Complete(head_bytes)) = head.parse(bytes) else { return None };
+        let number = |name, radix| {
+            let header =
+                head.headers.iter().find(|header| header.name.eq_ignore_ascii_case(name))?;
+            u64::from_str_radix(str::from_utf8(header.value).ok()?, radix).ok()
+        };
+        Some(Self {
+            cluster: number("x-etcd-cluster-id", 16),
+            announced_bytes: number("content-length", 10),
+            body: bytes.get(head_bytes..)?,
+        })
+    }
 }

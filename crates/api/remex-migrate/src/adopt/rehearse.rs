@@ -78,7 +78,7 @@ impl Adoption {
             self.check_unchanged()?;
             let folder = self.quote(FOLDER);
             return Ok(vec![format!(
-                "Remex has adopted the data of etcd, and continues in {folder}"
+                "Remex has adopted the data of etcd, and continues in {folder}; only the start examines these files"
             )]);
         }
         self.check_vacant()?;
@@ -219,7 +219,7 @@ impl Run<'_> {
         adoption.check_current(&origin)?;
         // Unlike the swap, a rehearsal needs the data on every member, because any of them may have the newest log later.
         let etcd = state?;
-        let mut lines = describe_members(&origin);
+        let mut lines = describe_members(&origin, self.node.peer_listen.port());
         if let Some(loss) = loss {
             lines.push(loss.to_owned());
         }
@@ -387,10 +387,17 @@ fn describe_result(conversion: &Conversion, etcd: &EtcdSnapshot) -> String {
 }
 
 /// Describes this member, and the voters for which the swap will wait.
-fn describe_members(origin: &Origin) -> Vec<String> {
+fn describe_members(origin: &Origin, peer_port: u16) -> Vec<String> {
     let Origin { id, cluster, members, .. } = origin;
     let mut lines = vec![format!("this node will be the member {id} of the cluster {cluster}")];
     for (member, role) in members {
+        if member.id == *id && !member.peer_address.ends_with(&format!(":{peer_port}")) {
+            lines.push(format!(
+                "warning: the others will connect to {}, but --listen-peer-urls begins with the port {peer_port}; \
+                 the swap waits until that address leads here",
+                member.peer_address
+            ));
+        }
         if member.id == *id || *role != MemberRole::Voter {
             continue;
         }

@@ -9,7 +9,7 @@ use remex_migrate::adopt::{Adoption, PeerPorts, Progress, Rehearsal};
 use tokio::runtime::Builder;
 
 use super::bind::bind;
-use super::etcd::EtcdSettings;
+use super::etcd::{EtcdSettings, sockets};
 use super::settings::Server;
 use super::{notify, secure};
 use crate::stop::{Input, Stop};
@@ -36,6 +36,8 @@ async fn open_ports(
     server: &Server,
     etcd: &EtcdSettings,
 ) -> Result<PeerPorts, Failure> {
+    // After the swap, etcd cannot start again, so a port in use must show now.
+    sockets::check(etcd, false).into_iter().collect::<Result<(), _>>()?;
     config.security = secure::prepare(server).await?;
     config.client_url = server.advertise.clone().unwrap_or_default();
     etcd.configure(&mut config, &mut server.security.options.clone())?;

@@ -83,18 +83,17 @@ fn find_problems(
     results.extend(server.audit_file.iter().map(|file| check_audit_file(file, &node.data_dir)));
     results.extend(check_ports(server));
     if let Some(etcd) = &server.etcd {
-        results.extend(sockets::check(etcd));
+        results.extend(sockets::check(etcd, true));
         // Another name than the stored one is no error.
         node.name = None;
     }
     if let Some(adoption) = adoption {
         node = adoption.first_config(&node);
     }
-    results.push(secure::inspect(server).and_then(|security| {
-        security
-            .filter(|_| has_folders)
-            .map_or(Ok(()), |it| check_node(server, &node, it, findings))
-    }));
+    results.push(match secure::inspect(server) {
+        Ok(Some(security)) if has_folders => check_node(server, &node, security, findings),
+        inspected => inspected.map(drop),
+    });
     findings.problems.extend(results.into_iter().filter_map(Result::err));
 }
 

@@ -283,3 +283,22 @@ fn requests_about_accounts_without_an_effect_block_no_step() {
     members.swap(0);
     assert_eq!(members.read(0, "--user=root:r")["count"], 1);
 }
+
+#[test]
+#[ignore = "needs etcd"]
+fn wrong_port_or_directory_shows_before_the_swap() {
+    let mut members = Members::start(1, "");
+    let checked = members.rehearse(0, "--check --listen-peer-urls=http://127.0.0.1:1");
+    assert!(checked.stdout.contains("begins with the port 1;"), "{checked:?}");
+    let checked = members.rehearse(0, "--check --adopt --data-dir=mistyped");
+    assert!(format!("{checked:?}").contains("--adopt has found no data"), "{checked:?}");
+
+    members.kill(0);
+    let busy = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let refused = members.rehearse(
+        0,
+        &format!("--adopt --listen-metrics-urls=http://{}", busy.local_addr().unwrap()),
+    );
+    assert!(refused.stderr.contains("the port is in use"), "{refused:?}");
+    assert!(members.rehearse(0, "--check").stdout.contains("Remex will adopt"));
+}

@@ -84,16 +84,18 @@ impl Sockets {
     }
 }
 
-/// Checks all addresses without listening. They may be in use, because etcd runs until the swap.
-pub(crate) fn check(settings: &EtcdSettings) -> Vec<Result<(), Failure>> {
+/// Checks all addresses without listening. Before the swap, they may be in use by etcd.
+pub(crate) fn check(settings: &EtcdSettings, may_be_in_use: bool) -> Vec<Result<(), Failure>> {
     let clients = settings.clients.iter().map(|url| (&url.address, CLIENT_OPTION));
     let monitoring = settings.monitoring.iter().map(|url| (&url.address, MONITORING_OPTION));
     let clients = clients.chain(monitoring).map(|(address, option)| match address {
-        ClientAddress::Tcp(address) => bind::check(*address, "clients", option, true),
+        ClientAddress::Tcp(address) => bind::check(*address, "clients", option, may_be_in_use),
         ClientAddress::Unix(path) => unix_socket::check(path, option),
     });
-    let peers =
-        settings.peers.iter().map(|url| bind::check(url.address, "other nodes", PEER_OPTION, true));
+    let peers = settings
+        .peers
+        .iter()
+        .map(|url| bind::check(url.address, "other nodes", PEER_OPTION, may_be_in_use));
     clients.chain(peers).collect()
 }
 

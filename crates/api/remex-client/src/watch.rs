@@ -250,10 +250,17 @@ impl WatchStream {
     ///   [`WatchStream::reload`].
     pub async fn next(&mut self) -> Result<WatchEvent, Error> {
         loop {
-            let Some(connection) = &mut self.connection else {
-                self.connect().await?;
-                continue;
-            };
+            match self.next_on_connection().await? {
+                Some(event) => return Ok(event),
+                None => self.connect().await?,
+            }
+        }
+    }
+
+    /// Like [`WatchStream::next`], but returns `None` instead of opening another connection.
+    #[doc(hidden)]
+    pub async fn next_on_connection(&mut self) -> Result<Option<WatchEvent>, Error> {
+        while let Some(connection) = &mut self.connection {
             let event = match connection.next().await {
                 Ok(Some(event)) => event,
                 ended => {
@@ -273,9 +280,10 @@ impl WatchStream {
             let is_initial = self.position.is_none();
             self.position = Some(event.revision);
             if is_initial || !event.changes.is_empty() {
-                return Ok(WatchEvent { is_initial, ..event });
+                return Ok(Some(WatchEvent { is_initial, ..event }));
             }
         }
+        Ok(None)
     }
 
     /// Begins again like a new watch with [`Watch::initial`], so the next event contains the existing keys. Call it after

@@ -68,6 +68,11 @@ impl<'a> Requester<'a> {
         Ok(Self { client, ..requester })
     }
 
+    /// Lets requests go on after `--timeout`.
+    pub(crate) fn without_deadline(self) -> Self {
+        Self { deadline: None, ..self }
+    }
+
     /// Creates a client for another node, with the same options and the same deadline.
     pub(crate) fn elsewhere(&self, node: Endpoint) -> Result<Self, Failure> {
         Self::with(

@@ -22,6 +22,10 @@ impl Progress {
         Self { bar: ProgressBar::hidden(), is_shown: !globals.quiet && io::stderr().is_terminal() }
     }
 
+    pub(super) fn hidden() -> Self {
+        Self { bar: ProgressBar::hidden(), is_shown: false }
+    }
+
     /// Begins a step over `total` keys, or over an unknown number.
     pub(super) fn begin(&self, step: &'static str, total: Option<u64>) {
         let template = match total {

@@ -13,6 +13,7 @@ mod clocks;
 mod cluster_creation;
 mod configuration;
 mod copy;
+mod delivery;
 mod dev;
 mod disk_copies;
 mod disk_damage;

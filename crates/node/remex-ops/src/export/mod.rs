@@ -14,10 +14,14 @@ use remex_model::{
 };
 
 pub use self::canonical::is_canonical;
-pub use self::directory::{DirectoryExport, DirectoryPlan, FileChange};
+pub use self::directory::{
+    DirectoryExport, DirectoryPlan, ExportedKey, FileChange, FileRules, Ledger, Pruning, Scratch,
+    Staging, preview,
+};
 use self::item::{Form, write_number, write_start, write_time};
 pub use self::item::{estimate_bytes, write_base64, write_item};
 use crate::Call;
+pub use crate::import::files::check_prefix;
 
 /// A part ends with the line that exceeds this size. An export keeps nothing else while it waits for its reader.
 const PART_BYTES: usize = 256 * 1024;

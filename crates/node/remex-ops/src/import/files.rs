@@ -15,6 +15,10 @@ use super::entry::{invalid, quoted};
 /// A directory has this file while an export changes it.
 pub(crate) const INCOMPLETE: &str = ".remex-incomplete";
 
+/// Why a hidden name cannot stand for a key.
+pub(crate) const HIDDEN: &str =
+    "a segment begins with a dot, and such names are left to Git and other tools";
+
 /// A file can be longer than its value, for example in UTF-16.
 pub(crate) const FILE_BYTES_MAX: u64 = 2 * Limits::HUGE_VALUE_BYTES_MAX as u64 + 8;
 
@@ -25,7 +29,13 @@ const SEGMENT_BYTES_MAX: usize = 255;
 const DEPTH_MAX: usize = 100;
 
 /// Returns why a path below a directory cannot stand for a key.
-pub(crate) fn check_name(name: &[u8]) -> Result<(), &'static str> {
+fn check_name(name: &[u8]) -> Result<(), &'static str> {
+    check_path(name)?;
+    if is_hidden(name) { Err(HIDDEN) } else { Ok(()) }
+}
+
+/// Like [`check_name`], but a segment may begin with a dot.
+pub(crate) fn check_path(name: &[u8]) -> Result<(), &'static str> {
     let Ok(name) = str::from_utf8(name) else { return Err("it is not UTF-8") };
     if name.contains(char::is_control) {
         return Err("it has a control character");
@@ -35,9 +45,6 @@ pub(crate) fn check_name(name: &[u8]) -> Result<(), &'static str> {
         _ if name.starts_with('/') => Err("the name of the file would begin with a slash"),
         "" => Err("it has two slashes in a row, or ends with a slash"),
         "." | ".." => Err("it has the segment `.` or `..`"),
-        _ if segment.starts_with('.') => {
-            Err("a segment begins with a dot, and such names are left to Git and other tools")
-        }
         _ if segment.len() > SEGMENT_BYTES_MAX => Err("a segment has more than 255 bytes"),
         _ if depth >= DEPTH_MAX => Err("it has more than 100 segments"),
         _ => Ok(()),
@@ -45,12 +52,15 @@ pub(crate) fn check_name(name: &[u8]) -> Result<(), &'static str> {
 }
 
 /// Returns whether a [`Walk`] would skip this path.
-pub(super) fn is_hidden(name: &[u8]) -> bool {
+pub(crate) fn is_hidden(name: &[u8]) -> bool {
     name.split(|byte| *byte == b'/').any(|segment| segment.starts_with(b"."))
 }
 
 /// Refuses to join the prefix `app` and the name `config` to the key `appconfig`.
-pub(crate) fn check_prefix(prefix: &Key) -> Result<(), Error> {
+///
+/// # Errors
+/// Fails if the prefix ends in the middle of a name.
+pub fn check_prefix(prefix: &Key) -> Result<(), Error> {
     match prefix
         .as_text()
         .filter(|text| text.ends_with(|it: char| it.is_alphanumeric() || it == '*'))

@@ -11,7 +11,9 @@ use remex_model::{Consistency, Error, ErrorCode, Key, KeyRange, ReadOptions, Val
 
 use super::*;
 use crate::Call;
-use crate::export::{DirectoryExport, Export, FileChange};
+use crate::export::{
+    DirectoryExport, Export, ExportedKey, FileChange, FileRules, Pruning, Staging,
+};
 use crate::fake::{Fake, Fault, fake_call};
 
 const CONSUL: &str = r#"[
@@ -68,10 +70,15 @@ async fn export(call: &Call) -> Vec<u8> {
 }
 
 async fn export_directory(call: &Call, root: &Path, prune: bool) -> Result<u64, Error> {
-    let mut files = DirectoryExport::new(root, "app/".into())?;
-    files.add(&export(call).await)?;
-    let plan = files.plan(prune)?;
-    plan.write(|| ()).map(|()| plan.count(FileChange::Stale))
+    let pruning = if prune { Pruning::All } else { Pruning::None };
+    let rules = FileRules { pruning, ..FileRules::default() };
+    let mut files = DirectoryExport::new(root, vec!["app/".into()], rules);
+    for line in export(call).await.split_inclusive(|byte| *byte == b'\n') {
+        files.add(0, &ExportedKey::parse(line)?)?;
+    }
+    let plan = files.plan()?;
+    Staging::new(&plan, false, || ()).await?.replace()?;
+    Ok(plan.count(FileChange::Stale))
 }
 
 async fn put(call: &Call, key: impl AsRef<[u8]>, value: Value) {

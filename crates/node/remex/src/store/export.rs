@@ -4,7 +4,9 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use remex_model::{Error, ErrorCode, Key, KeyRange, Moment, ReadOptions, Revision};
-use remex_ops::export::{DirectoryExport, Export};
+use remex_ops::export::{
+    DirectoryExport, Export, ExportedKey, FileRules, Pruning, Staging, check_prefix,
+};
 use remex_ops::import::{ImportOptions, ImportSummary, Plan, Source};
 
 use super::Store;
@@ -41,12 +43,23 @@ impl Store {
         prune: bool,
     ) -> Result<Revision, Error> {
         let prefix = prefix.into();
-        let mut files = DirectoryExport::new(directory.as_ref(), prefix.clone())?;
+        check_prefix(&prefix)?;
+        let pruning = if prune { Pruning::All } else { Pruning::None };
+        let rules = FileRules { pruning, ..FileRules::default() };
+        let mut files = DirectoryExport::new(directory.as_ref(), vec![prefix.clone()], rules);
         let mut export = self.export(prefix, at).await?;
         while let Some(lines) = export.next().await? {
-            files = blocking(move || files.add(&lines).map(|()| files)).await?;
+            files = blocking(move || {
+                for line in lines.split_inclusive(|byte| *byte == b'\n') {
+                    files.add(0, &ExportedKey::parse(line)?)?;
+                }
+                Ok(files)
+            })
+            .await?;
         }
-        blocking(move || files.plan(prune)?.write(|| ())).await?;
+        let runtime = tokio::runtime::Handle::current();
+        blocking(move || runtime.block_on(Staging::new(&files.plan()?, false, || ()))?.replace())
+            .await?;
         Ok(export.revision())
     }
 

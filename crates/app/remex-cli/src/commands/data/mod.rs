@@ -6,6 +6,7 @@ pub(super) mod del;
 pub(super) mod edit;
 pub(super) mod elect;
 pub(super) mod export;
+mod follow;
 pub(super) mod get;
 pub(super) mod incr;
 mod known_keys;

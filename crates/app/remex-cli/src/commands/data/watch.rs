@@ -29,6 +29,7 @@ is lost, the watch continues on any node of --endpoint.
 With --exec, a shell runs CMD for each change, one at a time. Its standard input is the new value,
 byte for byte. Its variables are REMEX_WATCH_TYPE (put, delete or expire), REMEX_WATCH_KEY,
 REMEX_WATCH_REVISION and REMEX_WATCH_JSON (true or false). If CMD fails, the watch ends with exit code 1.
+To keep the files or variables of an application current, use --follow of remex export or remex run.
 
 Exit code 3 if the changes since --from are no longer stored, 6 if no node can be reached.
 Output formats: table (default on a terminal), ndjson or json (one event of the API per line).
@@ -37,7 +38,7 @@ Examples:
   remex watch app/config
   remex watch --prefix app/ --initial
   remex watch --prefix app/ --from 42 -o json | jq -r .key
-  remex watch app/config --types put --exec 'cat > app.json && systemctl reload app'")]
+  remex watch --prefix app/ --exec 'logger \"changed: $REMEX_WATCH_KEY\"'")]
 pub(crate) struct Watch {
     /// The keys
     #[arg(required_unless_present_any = ["prefix", "start"])]

@@ -4,9 +4,10 @@
 //!   with SIGKILL when a sixth is left.
 //! - If this process is killed, the [`supervisor`] kills the command with all its processes.
 
-mod process;
+pub(super) mod process;
 pub(crate) mod signals;
 mod supervisor;
+pub(super) mod tree;
 
 use std::cell::Cell;
 use std::ffi::OsString;
@@ -153,7 +154,7 @@ pub(super) fn with_problem(message: &str, guard: &LockGuard) -> String {
         .map_or(message.to_owned(), |error| format!("{message}: {}", error.problem.detail))
 }
 
-fn exit_with(code: u8) -> Result<(), Failure> {
+pub(super) fn exit_with(code: u8) -> Result<(), Failure> {
     match code {
         0 => Ok(()),
         code => Err(Failure::silent(Exit::OfCommand(code))),

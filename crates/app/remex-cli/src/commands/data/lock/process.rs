@@ -51,7 +51,7 @@ pub(super) fn exit_code(code: Option<i32>, signal: Option<i32>) -> u8 {
 }
 
 /// Prepares another process of this program. The hidden `option` gets the id of this process.
-pub(super) fn helper(lock: &str, option: &str, command: &[OsString]) -> Result<Command, Failure> {
+pub(crate) fn helper(lock: &str, option: &str, command: &[OsString]) -> Result<Command, Failure> {
     // After an upgrade, the path of this program names another version or no file. Linux still has the running file.
     let program = match cfg!(target_os = "linux") {
         true => "/proc/self/exe".into(),
@@ -73,7 +73,7 @@ pub(super) fn has_terminal() -> bool {
     stdin.is_terminal() && tcgetpgrp(&stdin).is_ok_and(|group| group == getpgrp())
 }
 
-pub(super) fn cannot_start(error: impl std::fmt::Display) -> Failure {
+pub(crate) fn cannot_start(error: impl std::fmt::Display) -> Failure {
     Failure::new(Exit::Failure, format!("cannot start a process: {error}"))
 }
 

@@ -18,8 +18,13 @@ pub(crate) struct Signals(mpsc::Receiver<Signal>);
 impl Signals {
     /// Installs handlers for all signals that are forwarded.
     pub(crate) fn listen() -> Result<Self, Failure> {
+        Self::listen_also(&[])
+    }
+
+    /// Like [`Signals::listen`], with further signals.
+    pub(crate) fn listen_also(further: &[Signal]) -> Result<Self, Failure> {
         let (sender, receiver) = mpsc::channel(FORWARDED.len());
-        for kind in FORWARDED.into_iter().filter(|kind| !is_ignored(*kind)) {
+        for kind in FORWARDED.iter().chain(further).copied().filter(|kind| !is_ignored(*kind)) {
             let mut stream = signal(SignalKind::from_raw(kind.as_raw())).map_err(|error| {
                 Failure::new(Exit::Failure, format!("cannot listen for signals: {error}"))
             })?;

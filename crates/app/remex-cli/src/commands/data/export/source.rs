@@ -1,0 +1,104 @@
+//! [`Source`]: reads the keys of an export from the cluster.
+
+use remex_client::{Export as ExportOptions, ExportStream, Moment};
+use remex_ops::export::ExportedKey;
+use remex_ops::import::Entry;
+use remex_ops::side_effects::{SideEffects, ends_within_name};
+
+use super::arguments::Export;
+use crate::commands::data::follow::layers::{Layer, Layers, is_marker};
+use crate::commands::transfer::{Progress, local_failure};
+use crate::commands::{selection, warnings};
+use crate::requester::Requester;
+use crate::terminal::exit::{Exit, Failure};
+
+#[derive(Debug)]
+pub(super) struct Source<'a> {
+    options: &'a Export,
+    progress: Progress,
+    layers: Layers,
+}
+
+impl<'a> Source<'a> {
+    pub(super) fn new(options: &'a Export, progress: Progress) -> Self {
+        Self { options, progress, layers: Layers::default() }
+    }
+
+    /// Passes the keys of all prefixes to `add`, each with the position of its prefix. Returns their common revision.
+    pub(super) async fn read(
+        &mut self,
+        requester: &Requester<'_>,
+        mut add: impl FnMut(usize, &ExportedKey) -> Result<(), Failure>,
+    ) -> Result<u64, Failure> {
+        let is_delivery = self.options.is_delivery();
+        let prefixes = self.options.prefixes();
+        let mut revision = None;
+        let mut found = Vec::new();
+        for (position, prefix) in prefixes.iter().enumerate() {
+            let mut layer = Layer::default();
+            let add_lines = |lines: &[u8]| {
+                for line in lines.split_inclusive(|byte| *byte == b'\n') {
+                    let exported = ExportedKey::parse(line).map_err(local_failure)?;
+                    if is_delivery && is_marker(exported.key.as_bytes(), &exported.value.bytes) {
+                        layer.has_marker = true;
+                    } else {
+                        layer.keys += usize::from(!exported.is_lock());
+                        add(position, &exported)?;
+                    }
+                }
+                Ok(())
+            };
+            let at = revision.map(Moment::Revision).or(self.options.at);
+            revision = Some(self.receive(requester, prefix, at, add_lines).await?.revision);
+            found.push(layer);
+        }
+        if is_delivery {
+            self.layers.accept(&prefixes, found, requester.globals)?;
+        }
+        Ok(revision.expect("an export has at least one prefix"))
+    }
+
+    /// Passes all lines of one prefix to `write`, and returns the ended stream.
+    pub(super) async fn receive(
+        &self,
+        requester: &Requester<'_>,
+        prefix: &str,
+        at: Option<Moment>,
+        mut write: impl FnMut(&[u8]) -> Result<(), Failure>,
+    ) -> Result<ExportStream, Failure> {
+        let globals = requester.globals;
+        let mut options = ExportOptions::default();
+        options.at = at;
+        options.consistency = globals.consistency;
+        requester.print_verbose(&options.call(prefix));
+        let mut export = requester.client.export(prefix, &options).await?;
+        self.progress.begin("Reading", None);
+        let mut effects = SideEffects::default();
+        loop {
+            let lines = tokio::select! {
+                biased;
+                () = requester.timed_out() => {
+                    return Err(Failure::new(Exit::Unavailable, "the export is incomplete, because --timeout has passed")
+                        .hint("raise or omit --timeout"));
+                }
+                lines = export.next() => lines?,
+            };
+            let Some(lines) = lines else { break };
+            write(&lines)?;
+            // Parsing would slow down the export of a folder, which has no siblings.
+            if ends_within_name(prefix.as_bytes()) {
+                for line in lines.split_inclusive(|byte| *byte == b'\n') {
+                    let key = Entry::parse_key(line).map_err(local_failure)?;
+                    effects.check_sibling(prefix.as_bytes(), &key);
+                }
+            }
+            self.progress.bar.set_position(export.count());
+        }
+        self.progress.clear();
+        warnings::print(&effects.warnings());
+        if export.count() == 0 {
+            selection::note_wildcard(prefix, "export", globals);
+        }
+        Ok(export)
+    }
+}

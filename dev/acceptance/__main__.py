@@ -20,7 +20,7 @@ JUDGES = [module.name.replace("_", "-") for module in pkgutil.iter_modules(judge
 # These judges run real kubelets, which is too slow for CI. They run only if they are named.
 NODE_JUDGES = ["kubelet", "kubelet-undo"]
 # These judges use the native API, which etcd does not have.
-REMEX_JUDGES = ["kubernetes-objects", "kubernetes-undo", "etcdutl", "python-client", "schemathesis"]
+REMEX_JUDGES = ["kubernetes-objects", "kubernetes-undo", "etcdutl", "nginx", "python-client", "schemathesis"]
 REMEX_JUDGES += NODE_JUDGES
 # The tests of these libraries sleep for fixed times, so they and their nodes get the processor first.
 SUITES = ["etcd-client", "etcd3", "etcd3gw", "tooz"]

@@ -4,7 +4,7 @@ The commands are the lines of `sh` blocks. A `text` block is what the `sh` block
 terminal, apart from times of day, and a line `…` stands for any lines. Any other block fails the check. A
 block that sets the PATH runs without the installed program. A node of `remex as` must listen on the addresses
 in its row of the table. Commands in sentences are only checked with `--help`. All nodes run in a private
-network.
+network. A command that ends with `&` is a follower, and the next one waits for its first files.
 """
 
 import argparse
@@ -76,9 +76,7 @@ def stop(server: Process) -> None:
     server.wait()
 
 
-def start_server(command: str, log: Path, servers: ExitStack) -> set[str]:
-    """Waits until the command has started nodes that are ready, and returns their addresses."""
-    before = listeners()
+def launch(command: str, log: Path, servers: ExitStack) -> Process:
     with log.open("wb") as output:
         server = subprocess.Popen(
             ["bash", "-c", command],
@@ -88,6 +86,18 @@ def start_server(command: str, log: Path, servers: ExitStack) -> set[str]:
             start_new_session=True,
         )
     servers.callback(stop, server)
+    return server
+
+
+def start_follower(command: str, log: Path, servers: ExitStack) -> None:
+    launch(command.removesuffix("&"), log, servers)
+    wait_for(f"the files of {command}", lambda: "files at revision" in log.read_text())
+
+
+def start_server(command: str, log: Path, servers: ExitStack) -> set[str]:
+    """Waits until the command has started nodes that are ready, and returns their addresses."""
+    before = listeners()
+    server = launch(command, log, servers)
 
     def is_ready(address: str) -> bool:
         url = f"http://127.0.0.1:{address.rsplit(':', 1)[1]}/readyz"
@@ -169,6 +179,8 @@ def run_steps(steps: list[Step], listed: dict[str, set[str]], directory: Path, b
                     print(f"ready after {time.monotonic() - started:.0f} s")
                     if system := re.search(r"remex as (\S+)", command):
                         expect(addresses, listed.get(system[1]))
+                elif command.endswith("&"):
+                    start_follower(command, directory / "follower.log", servers)
                 else:
                     printed += run_in_terminal(command, path)
             if step.output is not None:

@@ -75,6 +75,7 @@ fn any_string_survives_in_every_format() {
 
 #[test]
 fn values_get_the_spelling_of_the_format() {
+    assert_eq!(convert(Yaml, "a: !!float 1e-3", Yaml), "a: 1.0e-3\n");
     assert_eq!(
         convert(Yaml, "a: [no, 007, 0x1F, .5, .NaN]", Toml),
         "a = [\"no\", \"007\", 31, 0.5, nan]\n"
@@ -111,6 +112,8 @@ fn files_are_read_as_people_save_them() {
             assert_eq!(split(format, file).unwrap(), expected, "{format}");
         }
     }
+    let brackets = split(Yaml, b"a: [\n  'x'\n]\nb: |\n  [\n  ]\nc:\n  d: {\n  }").unwrap();
+    assert_eq!(brackets, [typed("a", "[\"x\"]"), text("b", "[\n]\n"), typed("c/d", "{}")]);
     assert_eq!(split(Properties, b"a=\xe4").unwrap(), [text("a", "ä")]);
 }
 
@@ -129,6 +132,8 @@ fn errors_have_the_line_and_the_cause() {
         (Yaml, "\na: &a [*a]", "its own anchor"),
         (Yaml, "\na: {{ b }}", "not a string"),
         (Yaml, "a: 1\n\0b: 2", "zero byte"),
+        (Yaml, "a: 1\n\tb: 2", "tab"),
+        (Yaml, "a:\n  b:\u{a0}1\n  c: 2", "U+00A0"),
         (Toml, "a=1\na=2", "duplicate key"),
         (Properties, "a=1\na:2", "`a` occurs twice"),
         (Properties, "\na=c:\\users", "escape"),
@@ -177,6 +182,7 @@ fn work_is_bounded() {
         (Yaml, aliases(|n| format!("*a{n}")), "nesting"),
         (Yaml, aliases(|n| format!("*a{n}, *a{n}")), "aliases"),
         (Yaml, " ".repeat(3 << 20), "2 MiB"),
+        (Toml, format!("{dotted}],").repeat(79), "line 1"),
         (Toml, dotted.repeat(70) + &"}".repeat(70), "nesting"),
     ] {
         let error = parse(format, document.as_bytes()).unwrap_err().to_string();

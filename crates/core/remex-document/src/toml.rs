@@ -3,7 +3,9 @@
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 use toml::value::Datetime;
-use toml_parser::lexer::TokenKind;
+use toml_parser::lexer::{Token, TokenKind};
+use toml_parser::parser::{RecursionGuard, parse_document};
+use toml_parser::{Expected, ParseError, Source};
 
 use crate::error::{Error, Place};
 use crate::limits::Budget;
@@ -13,8 +15,11 @@ use crate::{json, scalar, yaml};
 /// A table with a longer path is written inline, because the header of each table in it would repeat the path.
 const HEADER_BYTES_MAX: usize = 200;
 
+/// The limit of the library for nested brackets.
+const BRACKETS_MAX: u32 = 80;
+
 pub(crate) fn read(text: &str) -> Result<Table, Error> {
-    check_nesting(text)?;
+    check_tokens(text)?;
     let table = DeTable::parse(text).map_err(|error| {
         let offset = error.span().map_or(0, |span| span.start);
         Error::syntax(error.message(), text, Place::of(text, offset))
@@ -24,12 +29,37 @@ pub(crate) fn read(text: &str) -> Result<Table, Error> {
 
 /// Bounds the tree before the library builds it. Each dot of a key creates a table, and the library limits dots and
 /// brackets only separately, which allows thousands of levels.
-fn check_nesting(text: &str) -> Result<(), Error> {
+fn check_tokens(text: &str) -> Result<(), Error> {
+    let tokens = Vec::from_iter(Source::new(text).lex());
+    // After a syntax error, the library would go on to build a tree whose depth the tokens do not show.
+    let mut first_error: Option<ParseError> = None;
+    parse_document(&tokens, &mut RecursionGuard::new(&mut (), BRACKETS_MAX), &mut first_error);
+    match first_error {
+        Some(error) => Err(explain(text, &error)),
+        None => check_nesting(text, &tokens),
+    }
+}
+
+fn explain(text: &str, error: &ParseError) -> Error {
+    let mut cause = error.description().to_owned();
+    for (position, expected) in error.expected().unwrap_or_default().iter().enumerate() {
+        cause.push_str(if position == 0 { ", expected " } else { " or " });
+        cause.push_str(match expected {
+            Expected::Literal("\n") => "a new line",
+            Expected::Literal(token) | Expected::Description(token) => token,
+            _ => "another token",
+        });
+    }
+    let offset = error.unexpected().map_or(0, |span| span.start());
+    Error::syntax(&cause, text, Place::of(text, offset))
+}
+
+fn check_nesting(text: &str, tokens: &[Token]) -> Result<(), Error> {
     let mut budget = Budget::default();
     // The depth inside of each open bracket.
     let mut open = Vec::new();
     let mut depth = 0;
-    for token in toml_parser::Source::new(text).lex() {
+    for token in tokens {
         match token.kind() {
             TokenKind::Dot | TokenKind::LeftCurlyBracket | TokenKind::LeftSquareBracket => {
                 budget

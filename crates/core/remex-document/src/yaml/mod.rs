@@ -3,6 +3,7 @@
 //! Many programs still read YAML 1.1, in which `no` is false and `010` is 8. In YAML 1.2, they are a string and 10. We
 //! cannot know the reader of a document, so such a word keeps its spelling, and a similar string gets quotes.
 
+mod mistakes;
 mod reader;
 mod writer;
 

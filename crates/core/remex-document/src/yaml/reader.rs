@@ -6,11 +6,13 @@ use std::str::Chars;
 use yaml_rust2::parser::{Event, Parser, Tag};
 use yaml_rust2::scanner::{Marker, TScalarStyle};
 
+use super::mistakes::{explain, indent_brackets};
 use super::resolve;
 use crate::error::{Error, Place, shown};
 use crate::limits::{Budget, check_depth};
 use crate::node::{Node, Table, insert_new};
 use crate::read::Purpose;
+use crate::scalar::is_json_number;
 
 /// Limit of the memory for the copies that anchors and aliases need.
 const COPIED_BYTES_MAX: usize = 16 << 20;
@@ -25,6 +27,7 @@ const TABLE_BYTES: usize = 640;
 const STANDARD_TAGS: &str = "tag:yaml.org,2002:";
 
 pub(crate) fn read(text: &str, purpose: Purpose) -> Result<Node, Error> {
+    let text = &indent_brackets(text);
     let mut reader = Reader {
         text,
         purpose,
@@ -54,7 +57,7 @@ impl Reader<'_> {
         let (event, marker) = self
             .parser
             .next_token()
-            .map_err(|error| Error::syntax(error.info(), self.text, place(error.marker())))?;
+            .map_err(|error| explain(error.info(), self.text, place(error.marker())))?;
         self.place = place(&marker);
         Ok(event)
     }
@@ -126,6 +129,7 @@ impl Reader<'_> {
             ("float", Node::Number(digits)) if !digits.contains('.') => {
                 Ok(Node::Number(digits + ".0"))
             }
+            ("float", Node::Bare(word)) if is_json_number(&word) => Ok(Node::Number(word)),
             ("null", node @ Node::Null)
             | ("bool", node @ Node::Bool(_))
             | ("int" | "float", node @ Node::Number(_))

@@ -74,6 +74,7 @@ mod side_effects;
 #[cfg(target_os = "linux")]
 mod slow_disks;
 mod snapshots;
+mod split;
 #[cfg(target_os = "linux")]
 mod stuck_renewals;
 #[cfg(target_os = "linux")]

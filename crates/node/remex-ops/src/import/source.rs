@@ -4,7 +4,7 @@ use std::io::{BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use remex_model::{Error, ErrorCode, Key, Limits, Write};
+use remex_model::{Error, ErrorCode, Key, Limits, Value, Write};
 
 use super::entry::{Content, Entry, invalid, located, quoted};
 use super::files::{self, INCOMPLETE, Walk};
@@ -65,6 +65,9 @@ pub(super) enum Origin {
         root: PathBuf,
         prefix_bytes: usize,
     },
+    Values {
+        name: String,
+    },
 }
 
 impl Origin {
@@ -75,6 +78,7 @@ impl Origin {
                 format!("cannot delete {key}")
             }
             Self::Stream { name, unit } => format!("{name}, {unit} {}, key {key}", entry.number),
+            Self::Values { name } => format!("{name}, key {key}"),
             Self::Directory { root, prefix_bytes } => {
                 let name = String::from_utf8_lossy(&entry.key.as_bytes()[*prefix_bytes..]);
                 root.join(&*name).display().to_string()
@@ -198,6 +202,30 @@ impl Source {
         let origin =
             Origin::Directory { root: root.to_owned(), prefix_bytes: prefix.as_bytes().len() };
         Self { entries, origin, pruned, lacks_slash: false, warnings }.unless_empty(&name)
+    }
+
+    /// Takes the values of the document `name`, whose keys must be unique. The prefix is put before each key, also if
+    /// the key begins with it. Blocks.
+    ///
+    /// # Errors
+    /// Fails if the prefix has no separator, or if pruning with these values is not safe.
+    pub fn values(
+        name: &str,
+        values: impl IntoIterator<Item = (Key, Value)>,
+        options: &ImportOptions,
+    ) -> Result<Self, Error> {
+        let pruned = options.pruned()?;
+        let prefix = options.prefix.clone().unwrap_or_else(|| Key::from(""));
+        files::check_prefix(&prefix)?;
+        let mut spool = Spool::default();
+        for (key, value) in values {
+            spool.push(&Entry { key, content: Content::without_lease(value), number: 0 })?;
+        }
+        let mut entries = spool.finish()?;
+        entries.set_prefix(&prefix);
+        let origin = Origin::Values { name: name.to_owned() };
+        let warnings = Vec::from_iter(files::doubt_prefix(&prefix, b""));
+        Self { entries, origin, pruned, lacks_slash: false, warnings }.unless_empty(name)
     }
 
     /// Returns what the user should know about the input.

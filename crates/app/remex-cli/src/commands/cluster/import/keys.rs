@@ -1,8 +1,7 @@
 //! Imports the keys of a file or a directory.
 
 use std::cell::Cell;
-use std::fs::File;
-use std::io;
+use std::io::{self, Read};
 use std::path::Path;
 
 use remex_input::path::expand_home;
@@ -10,8 +9,9 @@ use remex_input::text::Cause;
 use remex_model::Key;
 use remex_ops::import::{ImportCounts, ImportOptions, ImportSummary, Plan, Source};
 
+use super::document;
 use super::remote::Remote;
-use crate::commands::transfer::{Progress, blocking, confirm_prune, counted};
+use crate::commands::transfer::{Progress, blocking, confirm_prune, counted, local_failure};
 use crate::commands::warnings;
 use crate::options::Globals;
 use crate::requester::Requester;
@@ -22,8 +22,17 @@ use crate::terminal::shell;
 
 const REPEAT: &str = "some keys may be written; repeat the command to write the rest";
 
+/// What the command reads.
+#[derive(Clone, Copy)]
+pub(super) struct Input<'a> {
+    /// A path, or `-` for standard input.
+    pub(super) name: &'a str,
+    /// The format of the document for `--split`.
+    pub(super) split: Option<remex_document::Format>,
+}
+
 pub(super) async fn import(
-    name: &str,
+    input: Input<'_>,
     options: ImportOptions,
     format: Format,
     globals: &Globals,
@@ -34,7 +43,7 @@ pub(super) async fn import(
     }
     let (progress, is_writing) = (Progress::new(globals), Cell::new(false));
     let result = tokio::select! {
-        result = Box::pin(run(name, options, format, (&progress, &is_writing), globals)) => result,
+        result = Box::pin(run(input, options, format, (&progress, &is_writing), globals)) => result,
         _ = tokio::signal::ctrl_c() => Err(match is_writing.get() {
             true => Failure::new(Exit::Interrupted, "the import is incomplete").hint(REPEAT),
             false => Failure::new(Exit::Interrupted, "interrupted; nothing was written"),
@@ -45,13 +54,13 @@ pub(super) async fn import(
 }
 
 async fn run(
-    name: &str,
+    input: Input<'_>,
     options: ImportOptions,
     format: Format,
     (progress, is_writing): (&Progress, &Cell<bool>),
     globals: &Globals,
 ) -> Result<(), Failure> {
-    let source = read(name, options.clone(), progress).await?;
+    let source = read(input, options.clone(), progress).await?;
     progress.clear();
     warnings::print(source.warnings());
     let noted = source.warnings().len();
@@ -91,25 +100,51 @@ async fn run(
     print(&summary, false, undo, format, globals)
 }
 
-async fn read(name: &str, options: ImportOptions, progress: &Progress) -> Result<Source, Failure> {
-    let bar = progress.bar.clone();
-    let count = move |keys| bar.set_position(keys);
+async fn read(
+    input: Input<'_>,
+    options: ImportOptions,
+    progress: &Progress,
+) -> Result<Source, Failure> {
+    let name = input.name.to_owned();
+    if let Some(format) = input.split {
+        return blocking(move || Ok(document::read(&name, format, &options))).await?;
+    }
     if name == "-" {
         // The bar would disturb a user who types, or a command that asks for a password.
         return blocking(move || {
-            Source::read("standard input", io::stdin().lock(), &options, |_| ())
+            Ok(read_export("standard input", io::stdin().lock(), &options, |_| ()))
         })
-        .await;
+        .await?;
     }
+    let bar = progress.bar.clone();
+    let count = move |keys| bar.set_position(keys);
     progress.begin("Reading", None);
-    let path = expand_home(Path::new(name)).map_err(Failure::usage)?;
+    let path = expand_home(Path::new(&name)).map_err(Failure::usage)?;
     #[expect(clippy::disallowed_methods, reason = "opening the path as a file reports the error")]
     if path.is_dir() && options.format.is_none() {
         return blocking(move || Source::directory(&path, &options, count)).await;
     }
-    let file = tokio::fs::File::open(&path).await.map_err(|error| Cause::from(error).of(name))?;
-    let (file, name): (File, _) = (file.into_std().await, name.to_owned());
-    blocking(move || Source::read(&name, file, &options, count)).await
+    let file = tokio::fs::File::open(&path).await.map_err(|error| Cause::from(error).of(&name))?;
+    let file = file.into_std().await;
+    blocking(move || Ok(read_export(&name, file, &options, count))).await?
+}
+
+/// Reads the export of any store. Blocks, and calls `count` with the number of keys so far.
+fn read_export(
+    name: &str,
+    input: impl Read,
+    options: &ImportOptions,
+    count: impl Fn(u64),
+) -> Result<Source, Failure> {
+    let mut is_export = options.format.is_some();
+    let source = Source::read(name, input, options, |keys| {
+        is_export = true;
+        count(keys);
+    });
+    source.map_err(local_failure).map_err(|failure| match failure.exit {
+        Exit::Usage if !is_export => document::suggest_split(failure, name),
+        _ => failure,
+    })
 }
 
 /// Returns the arguments of `remex revert` for the smallest folder that has the first and the last changed key.

@@ -3,6 +3,7 @@
 //! `keys` writes keys like any client. The other modules move a whole etcd, with its revisions and users.
 
 mod directory;
+mod document;
 mod keys;
 mod mirror;
 mod remote;
@@ -16,6 +17,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use remex_client::{DeletePrefix, Deleted};
+use remex_document::Format as DocumentFormat;
 use remex_input::lookup;
 use remex_migrate::import::{
     self, Credentials, EtcdSnapshot, Importer, KeptAccounts, Link, Mirror, Start, Summary,
@@ -44,6 +46,10 @@ file is a key, except for names that begin with a dot. The command checks everyt
 writes, and skips equal keys, so you can repeat it after an interruption. Changes that fit into one
 batch are one revision, which remex revert undoes.
 
+With --split, each value of a .env, JSON, YAML, TOML or properties file becomes a key, such as
+db/host. Strings become text, and other values JSON. A list is one key. The name of the file or
+--from selects the format. The reverse is remex export --join.
+
 From a snapshot of etcd or a running etcd, the command copies keys with their revisions, leases,
 users and roles into the empty cluster at --endpoint, or with --data-dir into a new data directory.
 To repeat such an import, add --replace. With --follow, it then repeats every change of etcd. To
@@ -59,6 +65,7 @@ Output formats: table (default), json.
 
 Examples:
   remex import conf/ --prefix app/ --prune --dry-run
+  remex import app.yaml --split --prefix prod/
   remex import app.ndjson
   consul kv export | remex import -
   remex import --from etcd-snapshot /var/lib/etcd/member/snap/db --data-dir /var/lib/remex/data
@@ -72,9 +79,12 @@ pub(crate) struct Import {
     /// A file, a directory, - for standard input, or the client URLs of etcd
     #[arg(value_name = "SOURCE", required_unless_present = "end_mirror")]
     source: Vec<String>,
-    /// Put P before the names of files, and before other keys unless they all begin with P
+    /// Put P before the names of files and of --split, and before other keys unless they all begin with P
     #[arg(long, value_name = "P")]
     prefix: Option<String>,
+    /// Make a key of each value in a .env, JSON, YAML, TOML or properties file
+    #[arg(long, conflicts_with_all = ["follow", "mirror", "end_mirror", "replace", "data_dir"])]
+    split: bool,
     /// Delete the keys under --prefix that the source does not have; needs a confirmation or --yes
     #[arg(long)]
     prune: bool,
@@ -121,6 +131,16 @@ enum Kind {
     Etcd,
     /// A file of `etcdctl snapshot save`, or the file member/snap/db of a stopped etcd
     EtcdSnapshot,
+    /// Lines of NAME=value, for --split
+    Env,
+    /// A JSON object, for --split
+    Json,
+    /// A YAML document, for --split
+    Yaml,
+    /// A TOML document, for --split
+    Toml,
+    /// Properties of Java, for --split
+    Properties,
 }
 
 /// What the arguments name.
@@ -162,11 +182,35 @@ impl Import {
                 "name the directory instead of its files, and write --prefix before a prefix",
             ));
         };
+        let split = self.split_format(name)?;
         let mut options = ImportOptions::default();
         (options.prefix, options.format) = (self.prefix.map(Key::from), key_format);
         (options.prune, options.dry_run) = (self.prune, self.dry_run);
         options.follow_links = self.follow_links;
-        keys::import(name, options, format, globals).await
+        keys::import(keys::Input { name, split }, options, format, globals).await
+    }
+
+    /// Returns the format of the document, or `None` without `--split`.
+    fn split_format(&self, source: &str) -> Result<Option<DocumentFormat>, Failure> {
+        let format = match self.from {
+            Some(Kind::Env) => DocumentFormat::Env,
+            Some(Kind::Json) => DocumentFormat::Json,
+            Some(Kind::Yaml) => DocumentFormat::Yaml,
+            Some(Kind::Toml) => DocumentFormat::Toml,
+            Some(Kind::Properties) => DocumentFormat::Properties,
+            _ if !self.split => return Ok(None),
+            None => document::format_of(source)?,
+            Some(_) => {
+                return Err(
+                    Failure::usage("this kind of source has keys already").hint("omit --split")
+                );
+            }
+        };
+        if !self.split {
+            return Err(Failure::usage(format!("--from {format} needs --split"))
+                .hint("add --split for a key for each value, or omit --from for an export"));
+        }
+        Ok(Some(format))
     }
 
     /// Looks into regular files only, because a pipe can be read only once.
@@ -187,6 +231,7 @@ impl Import {
             EtcdSnapshot::is_start(&start) || remex::offline::is_snapshot(&start)
         };
         match self.from {
+            _ if self.split => SourceKind::Keys(None),
             Some(Kind::EtcdSnapshot) => SourceKind::Snapshot,
             None | Some(Kind::Etcd) if is_snapshot() => SourceKind::Snapshot,
             None if !is_local && name.contains("://") => SourceKind::Etcd,
@@ -198,6 +243,9 @@ impl Import {
             Some(Kind::Etcd) => SourceKind::Etcd,
             Some(Kind::Consul) => SourceKind::Keys(Some(ImportFormat::Consul)),
             Some(Kind::Ndjson) => SourceKind::Keys(Some(ImportFormat::Ndjson)),
+            Some(Kind::Env | Kind::Json | Kind::Yaml | Kind::Toml | Kind::Properties) => {
+                SourceKind::Keys(None)
+            }
         }
     }
 

@@ -5,6 +5,8 @@
 /** @typedef {{before: string, text: string, after: string}} Match */
 /** @typedef {ValueFields & {key: WireKey, revision: number, create_revision: number, version: number, time?: string, lease?: string, object?: {match?: Match}}} Item */
 /** @typedef {{revision: number, items: Item[], prefixes?: WireKey[], count: number | null, next: string | null}} Listing */
+/** @typedef {{keys: number, bytes: number}} Size */
+/** @typedef {Size & {folders: (Size & {prefix: WireKey})[], next: string | null}} Sizes */
 
 /** @typedef {{old_start: number, new_start: number, lines: string[]}} Hunk */
 /**

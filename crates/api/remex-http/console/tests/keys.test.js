@@ -46,6 +46,21 @@ test('the page opens on folders, and a long name stays on one line', async (t) =
   assert.equal(long, short);
 });
 
+test('the sizes have the largest folder first, and add all pages', async (t) => {
+  // The names of these folders do not fit into one page.
+  const long = Array.from({ length: 70 }, (_, index) => `sized/b/${String(index).padStart(4000, '0')}/`);
+  const keys = ['sized/a/1', 'sized/c', ...long.flatMap((folder) => [`${folder}1`, `${folder}2`])];
+  for (const key of keys) await cluster.put(key, '1');
+  const { page } = await openView(t, 'keys?prefix=sized/');
+  const detail = page.locator('.detail');
+  await click(detail, 'Sizes');
+  await sees(detail.locator('tbody'), /b\/\s*548.4\sKiB\s*140\s*a\/\s*10\sB\s*1\s*Keys directly in this folder\s*8\sB/);
+  await assertAccessible(page);
+  await click(detail, 'b/');
+  await sees(detail, '140 keys');
+  assert.deepEqual(await detail.locator('td:last-child').allTextContents(), long.map(() => '2'));
+});
+
 test('a key is copied and a prefix is moved, but only as the preview showed', async (t) => {
   for (const key of ['from/a', 'from/b']) await cluster.put(key, key);
   const { page } = await openView(t, 'keys?key=from/a');

@@ -69,6 +69,39 @@ fn folders_and_searches_have_pages_of_one_revision_and_keys_of_any_bytes() {
 }
 
 #[test]
+fn sizes_have_the_largest_folder_first_and_pages_of_one_revision() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    let user = User(node, "");
+    for key in ["a/1", "b/x/1", "b/y/1", "b/y/2", "c"] {
+        put(node, key, "12345");
+    }
+    let drawing = [
+        "      SIZE  KEYS  FOLDER",
+        "      44 B     5  .",
+        "      30 B     3  ├── b/",
+        "      20 B     2  │   ├── y/",
+        "      10 B     1  │   └── x/",
+        "       8 B     1  └── a/\n",
+    ];
+    assert_eq!(expect_success(user.run("tree --size", "")), drawing.join("\n"));
+    assert_eq!(expect_success(user.run("tree --size -L 1 -o ndjson", "")).lines().count(), 2);
+
+    // The names of their folders fill a page after two of these keys.
+    for digit in ["1", "2", "3"] {
+        etcd_put(node, format!("d/{}{}", digit.repeat(3000), "/".repeat(98)).as_bytes(), b"");
+    }
+    let sum = expect_success(user.run("tree --size --limit 1 -o json", ""));
+    let sum: Value = serde_json::from_str(&sum).unwrap();
+    assert_eq!(sum["folders"], json!([{"prefix": "d/", "keys": 3, "bytes": 9300}]));
+    let first = user.send("GET /v1/sizes?depth=99").json().unwrap();
+    put(node, "e", "1");
+    let next = format!("GET /v1/sizes?cursor={}", first["next"].as_str().unwrap());
+    assert_eq!(user.send(&next).json().unwrap()["keys"], 1);
+    assert_eq!(user.send(&format!("{next}&depth=1")).status, 400);
+}
+
+#[test]
 fn user_browses_and_searches_exactly_the_readable_keys() {
     let cluster = start(1);
     let node = &cluster.nodes()[0];
@@ -87,6 +120,8 @@ fn user_browses_and_searches_exactly_the_readable_keys() {
     assert_eq!(page(&ann, "delimiter=/&at=0s").0, json!(["x", "app/", "team/"]));
     assert_eq!(expect_success(ann.run("search needle --values --keys --at 2", "")), "app/a\n");
     assert_eq!(expect_success(ann.run("tree --at 1000d", "")), "");
+    assert_eq!(ann.send("GET /v1/sizes").json().unwrap()["keys"], 3);
+    assert_eq!(ann.send("GET /v1/sizes?prefix=secret/").status, 403);
     let (first, cursor) = page(&ann, "q=needle&values&limit=1");
     assert_eq!(first, json!(["app/a"]));
     let rest = format!("cursor={}", cursor.unwrap());

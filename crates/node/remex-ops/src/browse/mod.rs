@@ -4,11 +4,12 @@
 //! - A page ends after a bounded amount of work, so it can be short or empty although more pages follow.
 //! - A caller sees the parts of the range that it may read. The service checks each read, like that of any listing.
 
+mod sizes;
 mod text;
 mod walk;
 
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use remex_input::hint::for_http;
@@ -17,6 +18,7 @@ use remex_model::{
     Consistency, Error, ErrorCode, Item, Key, KeyRange, List, Moment, Order, ReadOptions, Revision,
 };
 
+pub use sizes::{Size, Sizes};
 pub use text::Excerpt;
 use walk::Walk;
 
@@ -171,7 +173,7 @@ async fn read_page(
     mut walk: Walk,
     mut consistency: Consistency,
 ) -> Result<Page, Error> {
-    let end = now() + PAGE_TIME_MAX.min(call.deadline().saturating_duration_since(now()) / 2);
+    let end = page_end(call);
     let mut parts = call.permitted(Verb::Read, list.range.clone(), consistency).await?;
     if list.order == Order::Descending {
         parts.reverse();
@@ -200,6 +202,10 @@ async fn read_page(
         }
     }
     Ok(walk.finish(options.at.unwrap_or_default(), is_complete))
+}
+
+fn page_end(call: &Call) -> Instant {
+    now() + PAGE_TIME_MAX.min(call.deadline().saturating_duration_since(now()) / 2)
 }
 
 /// Searching a few megabytes takes too long for an async thread.

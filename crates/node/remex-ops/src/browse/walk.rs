@@ -10,7 +10,7 @@ use crate::range::memory_bytes;
 /// Limits for the number of keys in one read. Reads grow while their keys are useful, and shrink in large folders.
 const READ_KEYS: (usize, usize) = (16, 1024);
 /// A page ends after it has read keys and values of this size, in bytes.
-const READ_BYTES_MAX: usize = 64 << 20;
+pub(super) const READ_BYTES_MAX: usize = 64 << 20;
 /// A page ends after it has searched or listed this number of keys and folders.
 pub(super) const VISITS_MAX: usize = 20_000;
 /// A page ends after it has collected keys and values of this size, in bytes.

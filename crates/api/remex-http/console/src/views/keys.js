@@ -11,6 +11,7 @@ import { card, command, empty, heading, loading, nameLink, pager, reveal, row, t
 import { preview } from '../value.js';
 import { editor } from './editor.js';
 import { breadcrumbs, showKey } from './key.js';
+import { showSizes } from './sizes.js';
 import { transferButton } from './transfer.js';
 import { nameOf, readFolder, tree } from './tree.js';
 
@@ -51,7 +52,8 @@ export function keys(main, params, signal) {
     params.has('new') ? card('New key', editor({ key: prefix, item: null, isNew: true }))
       : params.get('q') ? showSearch(params, signal)
         : subject && 'key' in subject ? showKey(subject.key, params.has('edit'), signal)
-          : showFolder(prefix, signal));
+          : params.has('sizes') ? showSizes(prefix, signal)
+            : showFolder(prefix, signal));
   if (params.size > 0) reveal(browser.detail);
 }
 
@@ -164,6 +166,7 @@ function showFolder(prefix, signal) {
     : empty('The store is empty', 'Create the first key here, or in a terminal:', command(example)));
   return card(breadcrumbs(prefix), loading(async () => await listKeys(prefix, {}, signal) ?? nothing()),
     total,
+    permitted('read', { prefix }).length > 0 && h('a', { class: 'button', href: link('keys', { prefix, sizes: true }) }, 'Sizes'),
     may('read', { prefix }) && h('a', { class: 'button', href: link('history', { prefix }) }, 'History'),
     prefix && transferButton({ prefix }),
     permitted('write', { prefix }).length > 0 && h('a', { class: 'button primary', href: link('keys', { prefix, new: true }) }, 'New key'));

@@ -27,7 +27,7 @@ const FILES: &[(&str, &str)] = files![
     "views/history.js" "views/key.js" "views/keys.js" "views/kubernetes.js" "views/leases.js"
     "views/login.js" "views/members.js" "views/overview.js" "views/picture.js"
     "views/readiness.js" "views/revert.js" "views/settings.js" "views/snapshot.js" "views/timeline.js"
-    "views/transfer.js" "views/tree.js" "views/undo.js" "views/users.js"
+    "views/sizes.js" "views/transfer.js" "views/tree.js" "views/undo.js" "views/users.js"
 ];
 
 /// The console runs only its own files and contacts only its own node. Trusted Types refuse every way from text to HTML.

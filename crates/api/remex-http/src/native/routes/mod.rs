@@ -44,6 +44,7 @@ mod router;
 mod row;
 mod sessions;
 mod settings;
+mod sizes;
 mod table;
 mod transaction;
 mod watch;

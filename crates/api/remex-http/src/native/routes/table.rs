@@ -32,7 +32,7 @@ use super::row::{Operation, Row};
 use super::{
     audit, auth, backups, batch, certificates, cluster, collection, console, copy, errors, export,
     forget, health, history, key, kube, leases, locks, members, monitor, node, openapi, quotas,
-    revert, revert_backup, sessions, settings, transaction, watch,
+    revert, revert_backup, sessions, settings, sizes, transaction, watch,
 };
 use crate::native::path;
 use crate::native::response::HandlerResult;
@@ -81,6 +81,10 @@ pub(super) static ROUTES: &[Row] = &[
     )
     .route(Keys)
     .listed("?prefix=", "all keys with a prefix; GET with delimiter=/ lists folders, q= searches"),
+    row!("/v1/sizes", GET(get_sizes, sizes::read, Read))
+        .route(Keys)
+        .computing()
+        .listed("?prefix=", "the keys and bytes of each folder"),
     row!("/v1/history", GET(list_changes, history::changes, Read)).route(Keys),
     row!("/v1/history/{*key}", GET(get_history, history::changes, Read))
         .route(Keys)

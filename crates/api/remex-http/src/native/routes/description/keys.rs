@@ -18,6 +18,7 @@ use super::transfer;
 use crate::native::routes::browse::BrowseBody;
 use crate::native::routes::copy::{CopiedBody, CopyBody};
 use crate::native::routes::patch::PatchBody;
+use crate::native::routes::sizes::SizesBody;
 use crate::native::transaction::{ResponseBody, TransactionBody};
 use crate::native::value::ValueFields;
 use crate::native::watch::{DeleteEvent, PutEvent, StreamEvent};
@@ -51,6 +52,7 @@ pub(super) fn describe(api: &mut Api) {
     write_key(api);
     patch_key(api);
     many_keys(api);
+    sizes(api);
     transfer::import(api);
     watch(api);
 }
@@ -149,6 +151,17 @@ fn conditional<'a, 'b>(operation: &'a mut Operation<'b>) -> &'a mut Operation<'b
         .idempotent()
         .errors(KEY_ERRORS)
         .errors(&[RevisionMismatch, AlreadyExists])
+}
+
+fn sizes(api: &mut Api) {
+    api.add("get_sizes", "Count the keys and bytes of each folder")
+        .details("A page counts a part of the keys that the caller may read, so add the figures of all pages. All pages show the data at the revision of the first page.")
+        .query(&[PREFIX, Parameter("depth", Number(1), "The number of levels of folders."), CURSOR])
+        .query(READ)
+        .json::<SizesBody<'_>>(200, "The figures for a part of the keys.")
+        .response_headers(&[REVISION])
+        .errors(KEY_ERRORS)
+        .errors(REVISION_ERRORS);
 }
 
 fn many_keys(api: &mut Api) {

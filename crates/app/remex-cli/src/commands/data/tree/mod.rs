@@ -1,5 +1,7 @@
 //! `remex tree`: draws keys as a tree of folders.
 
+mod sizes;
+
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use clap::Args;
@@ -23,12 +25,16 @@ const WAITING_LINES_MAX: usize = 10_000;
 Shows all keys that you may read, at one revision. A slash ends the name of a folder. The keys
 below --depth are not read, so even a folder with millions of keys appears at once.
 
+With --size, the node reads all keys, and only folders are shown. Their size is the length of their
+keys and values, without the history.
+
 Output formats: value (default, the drawing), ndjson (one key or folder per line), json (one object
-of the API per page).
+of the API per page, or with --size their sum).
 
 Examples:
   remex tree
   remex tree --depth 1
+  remex tree --size -L 2
   remex tree app/ --keys --limit 50")]
 pub(crate) struct Tree {
     /// Show only keys that start with this prefix
@@ -39,6 +45,9 @@ pub(crate) struct Tree {
     /// Show only N levels
     #[arg(long, short = 'L', value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     depth: Option<u64>,
+    /// Show the keys and bytes of each folder, the largest first
+    #[arg(long)]
+    size: bool,
     /// Show the keys at a revision, an age such as 10m, or a time
     #[arg(long, alias = "rev", value_name = "TIME", value_parser = crate::options::moment)]
     at: Option<Moment>,
@@ -51,11 +60,14 @@ pub(crate) struct Tree {
 }
 
 impl Tree {
-    pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
+    pub(crate) async fn run(mut self, globals: &Globals) -> Result<(), Failure> {
         let offered = [Format::Value, Format::Table, Format::Ndjson, Format::Json];
         let format = output::choose(globals.output, &offered)?;
         let (Selection::Key(prefix) | Selection::Prefix(prefix)) =
-            Selection::new(self.prefix, self.prefix_option)?;
+            Selection::new(self.prefix.take(), self.prefix_option.take())?;
+        if self.size {
+            return sizes::show(&self, &prefix, format, globals).await;
+        }
         let mut browse = Browse::folders(if self.depth.is_some() { "/" } else { "" });
         browse.depth = self.depth;
         let requester = Requester::open(globals)?;
@@ -89,13 +101,24 @@ impl Tree {
         if pages.has_more() {
             globals.note(&format!("stopped at --limit {}; there are more keys", pages.count));
         } else if pages.count == 0 {
-            globals.note(&match prefix.as_str() {
-                "" => "there are no keys".to_owned(),
-                prefix => format!("no key starts with '{prefix}'"),
-            });
-            selection::note_wildcard(&prefix, "tree", globals);
+            note_empty(&prefix, globals);
         }
         Ok(())
+    }
+}
+
+fn note_empty(prefix: &str, globals: &Globals) {
+    globals.note(&match prefix {
+        "" => "there are no keys".to_owned(),
+        prefix => format!("no key starts with '{prefix}'"),
+    });
+    selection::note_wildcard(prefix, "tree", globals);
+}
+
+fn bytes_of(key: &Key) -> Vec<u8> {
+    match key {
+        Key::Text(text) => text.clone().into_bytes(),
+        Key::Bytes { base64 } => STANDARD.decode(base64).unwrap_or_default(),
     }
 }
 
@@ -103,11 +126,7 @@ impl Tree {
 fn in_order(page: &BrowsePage) -> Vec<(Vec<u8>, &Key, Option<&ExactItem>)> {
     let keys = page.items.iter().map(|(item, _)| (&item.key, Some(item)));
     let names = keys.chain(page.folders.iter().map(|folder| (folder, None)));
-    let bytes = |key: &Key| match key {
-        Key::Text(text) => text.clone().into_bytes(),
-        Key::Bytes { base64 } => STANDARD.decode(base64).unwrap_or_default(),
-    };
-    let mut entries: Vec<_> = names.map(|(key, item)| (bytes(key), key, item)).collect();
+    let mut entries: Vec<_> = names.map(|(key, item)| (bytes_of(key), key, item)).collect();
     entries.sort_by(|a, b| a.0.cmp(&b.0));
     entries
 }

@@ -90,14 +90,6 @@ impl Planner<'_> {
         if has_pods && self.holds_terminating_claim(&change.id).await? {
             return Ok(Some(HOLDS_CLAIM));
         }
-        if change.role().is_workload()
-            && change.action() == Action::Change
-            && self.uses_claim_of_pod(&change.id).await?
-        {
-            return Ok(Some(
-                "it could end a Pod that owns a claim, which Kubernetes would then delete",
-            ));
-        }
         if matches!(change.role(), Role::StatefulSet | Role::Deployment) && !change.ends_object() {
             return self.find_opposed_autoscaler(change).await;
         }
@@ -152,23 +144,16 @@ impl Planner<'_> {
 
     /// Returns whether an object uses a terminating claim that is not in the list.
     pub(super) async fn holds_terminating_claim(&mut self, id: &ObjectId) -> Result<bool, Error> {
-        Ok(self.unlisted_claims_of(id).await?.iter().any(|claim| claim.is_deleting))
-    }
-
-    async fn uses_claim_of_pod(&mut self, id: &ObjectId) -> Result<bool, Error> {
-        let claims = self.unlisted_claims_of(id).await?;
-        Ok(claims.iter().flat_map(|claim| &claim.owners).any(|owner| owner.kind == "Pod"))
-    }
-
-    async fn unlisted_claims_of(&mut self, id: &ObjectId) -> Result<Vec<Arc<Version>>, Error> {
-        let mut claims = Vec::new();
-        let Some(user) = self.current.get_alive(id).await? else { return Ok(claims) };
+        let Some(user) = self.current.get_alive(id).await? else { return Ok(false) };
         for id in self.current.used_by(&user).await? {
-            if Role::of(&id.resource) == Role::Claim && !self.changes.contains_key(&id) {
-                claims.extend(self.current.get(&id).await?);
+            if Role::of(&id.resource) != Role::Claim || self.changes.contains_key(&id) {
+                continue;
+            }
+            if self.current.get(&id).await?.is_some_and(|claim| claim.is_deleting) {
+                return Ok(true);
             }
         }
-        Ok(claims)
+        Ok(false)
     }
 
     /// Returns an object as it will be after the undo.
@@ -261,7 +246,8 @@ async fn loses_claims_at(
 fn find_loss(current: &Version, wanted: &Version, is_requested: bool) -> Option<&'static str> {
     for owner in &wanted.owners {
         let is_new = current.owners.iter().all(|it| it.identity != owner.identity);
-        if is_new && ends_by_itself(&owner.kind) && current.role() != Role::Pod {
+        let ends_by_itself = matches!(owner.kind.as_str(), "Job" | "Pod");
+        if is_new && ends_by_itself && current.role() != Role::Pod {
             return Some("it would belong to a Job or a Pod, and be deleted when that ends");
         }
         // Any owner further up may be about to end.
@@ -298,10 +284,6 @@ fn find_loss(current: &Version, wanted: &Version, is_requested: bool) -> Option<
         }
         _ => None,
     }
-}
-
-fn ends_by_itself(kind: &str) -> bool {
-    matches!(kind, "Job" | "Pod")
 }
 
 fn gains_evicting_taint(current: &Value, wanted: &Value) -> bool {

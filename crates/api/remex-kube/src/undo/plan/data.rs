@@ -13,10 +13,10 @@ use serde_json::Value;
 
 use super::danger::{CLAIM_POLICY, HOLDS_CLAIM};
 use super::{Planner, Sides};
-use crate::undo::Change;
 use crate::undo::facts::{Role, sibling};
 use crate::undo::read::survey::Survey;
 use crate::undo::warnings::Warning;
+use crate::undo::{Action, Change};
 use crate::{ObjectId, Resource};
 
 impl Planner<'_> {
@@ -28,8 +28,46 @@ impl Planner<'_> {
                 self.add_released_claims(change).await?;
             }
         }
+        self.keep_pods_with_claims().await?;
         self.add_collected().await?;
         self.add_released_volumes().await
+    }
+
+    /// Any change of a workload can replace its Pods, whose names begin with its own. They take along the claims that they own.
+    async fn keep_pods_with_claims(&mut self) -> Result<(), Error> {
+        let mut by_namespace = BTreeMap::<_, Vec<ObjectId>>::new();
+        for change in self.changes.values() {
+            if change.role().is_workload() && change.action() == Action::Change {
+                by_namespace
+                    .entry(change.id.namespace.clone())
+                    .or_default()
+                    .push(change.id.clone());
+            }
+        }
+        let extends = |name: &str, start: &str| {
+            name.strip_prefix(start).is_some_and(|rest| rest.starts_with('-'))
+        };
+        for (namespace, workloads) in by_namespace {
+            for claim in
+                self.current.all(Resource::new("", "persistentvolumeclaims"), namespace).await?
+            {
+                let Some(pod) = claim.owners.iter().find(|owner| owner.kind == "Pod") else {
+                    continue;
+                };
+                let is_ephemeral =
+                    claim.controller().is_some() && extends(&claim.id.name, &pod.name);
+                if is_ephemeral || self.changes.contains_key(&claim.id) {
+                    continue;
+                }
+                for workload in workloads.iter().filter(|it| extends(&pod.name, &it.name)) {
+                    self.leave_out_because(
+                        workload,
+                        format!("it could end the Pod that owns {}", claim.id),
+                    );
+                }
+            }
+        }
+        Ok(())
     }
 
     /// A volume with the reclaim policy `Delete` follows its claim.

@@ -446,8 +446,7 @@ async fn data_keeps_its_protection_unless_it_is_selected() {
         assert_eq!(store.left_out_of(entry_of(kinds("pvc,pv"), rescue)).await, "");
     }
     store.put(CLAIM, owned("claim", "v1", "Pod", "web-1")).await;
-    let pod = json!({"spec": {"volumes": [{"persistentVolumeClaim": {"claimName": "data-db-0"}}]}});
-    let rollout = store.put(WEB, object("web", json!({"template": pod}))).await;
+    let rollout = store.put(WEB, object("web", json!({"replicas": 2}))).await;
     assert_eq!(store.left_out_of(entry(rollout)).await, "deployment/web");
 }
 

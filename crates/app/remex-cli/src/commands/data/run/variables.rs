@@ -153,6 +153,11 @@ impl<'a> Reader<'a> {
 
     fn value(&self, item: &ExactItem) -> Vec<u8> {
         let Some(value) = item.exact_value() else { return Vec::new() };
+        if value.is_json()
+            && let Some(word) = remex_document::bare_word(value.bytes())
+        {
+            return word.into();
+        }
         if self.options.is_strict()
             && value.is_json()
             && let Ok(text) = serde_json::from_slice::<String>(value.bytes())

@@ -9,6 +9,9 @@ use std::path::Path;
 use rustix::fs::{XattrFlags, lgetxattr, llistxattr, lremovexattr, lsetxattr};
 use rustix::io::Errno;
 
+/// The limit of Linux for the value of an extended attribute, and for the list of their names.
+const ATTRIBUTE_BYTES_MAX: usize = 64 * 1024;
+
 /// These attributes vouch for the content, so a write to the old file would invalidate them too.
 const BOUND_TO_CONTENT: [&[u8]; 3] = [b"security.capability", b"security.evm", b"security.ima"];
 
@@ -46,10 +49,9 @@ fn read_extended(path: &Path) -> io::Result<BTreeMap<Vec<u8>, Vec<u8>>> {
     Ok(attributes)
 }
 
-/// Calls a function of the system that returns the required size if its buffer is empty.
+/// Calls a function of the system that fills a buffer.
 fn read_sized(read: impl Fn(&mut [u8]) -> Result<usize, Errno>) -> Result<Vec<u8>, Errno> {
-    let mut buffer = vec![0; read(&mut [])?];
+    let mut buffer = vec![0; ATTRIBUTE_BYTES_MAX];
     let length = read(&mut buffer)?;
-    buffer.truncate(length);
-    Ok(buffer)
+    Ok(buffer[..length].to_vec())
 }

@@ -29,7 +29,13 @@ impl Client {
         call: &Call,
         deadline: Instant,
     ) -> Result<Response, Error> {
-        check_status(call, self.exchange(pool, call, deadline).await?)
+        match check_status(call, self.exchange(pool, call, deadline).await?) {
+            Err(error) if error.code == "unknown_parameter" && self.message.is_some() => {
+                Err(error
+                    .hint("a message needs Remex 0.6: upgrade all members, or omit the message"))
+            }
+            result => result,
+        }
     }
 
     pub(crate) async fn exchange(
@@ -38,7 +44,7 @@ impl Client {
         call: &Call,
         deadline: Instant,
     ) -> Result<Response, Error> {
-        let request = own_request(pool, call, deadline)?;
+        let request = own_request(pool, &self.add_message(call), deadline)?;
         let mut response = self.until(deadline, pool, call, pool.exchange(request)).await?;
         response.outcome_if_invalid = call.outcome_after_sending();
         Ok(response)
@@ -51,7 +57,7 @@ impl Client {
         call: &Call,
         deadline: Instant,
     ) -> Result<ResponseHead, Error> {
-        let begin = pool.begin(own_request(pool, call, deadline)?);
+        let begin = pool.begin(own_request(pool, &self.add_message(call), deadline)?);
         let head = self.until(deadline, pool, call, begin).await?;
         self.check_head(head, pool, call, deadline).await
     }

@@ -1,5 +1,6 @@
 //! The client. It sends calls to its endpoints, and retries where a retry is safe.
 
+use std::borrow::Cow;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -47,6 +48,7 @@ impl Default for Options {
 #[derive(Clone, Debug)]
 pub struct Client {
     shared: Arc<Shared>,
+    pub(crate) message: Option<Arc<str>>,
 }
 
 #[derive(Debug)]
@@ -92,7 +94,7 @@ impl Client {
             first_lookup: FirstLookup::default(),
             options,
         };
-        Ok(Self { shared: Arc::new(shared) })
+        Ok(Self { shared: Arc::new(shared), message: None })
     }
 
     /// Creates a client of one node, which does not retry.
@@ -125,7 +127,26 @@ impl Client {
         if self.first_lookup().is_excluded.load(Ordering::Relaxed) {
             client.exclude_lookup_from_timeout();
         }
-        Ok(client)
+        Ok(Self { message: self.message.clone(), ..client })
+    }
+
+    /// Returns a clone that stores a reason with each of its changes of keys. The history has it as
+    /// [`PastChange::message`](crate::PastChange::message). The cluster refuses more than 1,024 bytes, and ignores a blank text.
+    #[must_use]
+    pub fn with_message(&self, message: &str) -> Self {
+        let message = Some(message.trim()).filter(|text| !text.is_empty());
+        Self { message: message.map(Arc::from), ..self.clone() }
+    }
+
+    /// Returns a call as this client sends it.
+    #[doc(hidden)]
+    pub fn add_message<'a>(&self, call: &'a Call) -> Cow<'a, Call> {
+        match &self.message {
+            Some(message) if !call.method.is_safe() => {
+                Cow::Owned(call.clone().query("message", message))
+            }
+            Some(_) | None => Cow::Borrowed(call),
+        }
     }
 
     /// Passes the notices of nodes to `show`, for example that a request has raised the cluster version. It applies to this

@@ -104,6 +104,8 @@ pub struct PastChange {
     pub time: Option<String>,
     /// The user that has made the change. `None` without users, for an expiry, or if it was not recorded.
     pub user: Option<String>,
+    /// The reason for the change: see [`Client::with_message`]. It can have any characters.
+    pub message: Option<String>,
     /// For a put, the number of writes to the key since its creation.
     pub version: Option<u64>,
     /// For a put, the lease of the key.

@@ -16,12 +16,14 @@
 //! | [`s3`] | backups in S3, for nodes and for commands |
 //! | [`requester`] | the HTTP client of a command |
 //! | [`options`], [`runtime`], [`stop`] | the options of all commands, threads, and signals |
+//! | [`fatal_signals`] | removes temporary files before a signal ends the process |
 //! | [`terminal`] | output, messages and exit codes |
 //! | [`private_file`] | files that other users cannot read |
 //! | [`version`] | the version and the commit of the program |
 
 mod cli;
 mod commands;
+mod fatal_signals;
 mod options;
 mod requester;
 mod runtime;
@@ -32,6 +34,8 @@ mod terminal;
 mod version;
 
 use std::process::ExitCode;
+
+use remex_input::temporary;
 
 use crate::terminal::output::{self, Label};
 
@@ -48,7 +52,11 @@ fn main() -> ExitCode {
         Err(code) => return code,
     };
     let color = cli.globals.color;
-    let Err(failure) = commands::run(cli) else { return ExitCode::SUCCESS };
+    temporary::prepare_with(fatal_signals::listen);
+    let result = commands::run(cli);
+    // Other threads of an interrupted command may still have files.
+    temporary::remove_all(|| ());
+    let Err(failure) = result else { return ExitCode::SUCCESS };
     if !failure.message.is_empty() {
         Label::new("error:", Label::RED, color).note(&failure.message);
         if let Some(hint) = &failure.hint {

@@ -191,7 +191,7 @@ impl<'a> Requester<'a> {
                 (true, Some(_)) => r#" -u "$REMEX_BASIC_AUTH" -H "Remex-Token: $REMEX_TOKEN""#,
             };
             output::note_command(
-                &(call.curl(&endpoint.unwrap_or_default())
+                &(self.client.add_message(call).curl(&endpoint.unwrap_or_default())
                     + credentials
                     + &self.globals.tls_arguments()),
             );
@@ -217,7 +217,7 @@ fn new_client(
     }
     client.on_notice(show_notice);
     client.request_terminal_hints();
-    Ok(client)
+    Ok(client.with_message(globals.message.as_deref().unwrap_or_default()))
 }
 
 /// Prints a notice even with `--quiet`, because it reports a change that cannot be undone.

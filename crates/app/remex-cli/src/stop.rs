@@ -9,11 +9,12 @@ use std::sync::Arc;
 use std::thread;
 
 use remex_tls::NodeTls;
-use rustix::process::getpgrp;
+use rustix::process::{self, getpgrp};
 use rustix::termios;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::mpsc;
 
+use crate::fatal_signals::leave_to_command;
 use crate::terminal::exit::{Exit, Failure};
 
 /// How standard input can stop the process.
@@ -59,14 +60,16 @@ impl Stop {
                 }
             });
         }
-        Ok(Self {
+        let stop = Self {
             terminate: listen(SignalKind::terminate())?,
             interrupt: listen(SignalKind::interrupt())?,
             hangup: listen(SignalKind::hangup())?,
             input: receiver,
             with_terminal: false,
             certificates: None,
-        })
+        };
+        leave_to_command(&[process::Signal::TERM, process::Signal::INT, process::Signal::HUP]);
+        Ok(stop)
     }
 
     /// Also stops the process when the terminal of its standard input is closed.

@@ -55,6 +55,7 @@ pub use command::delete_step::DeleteStep;
 pub use command::guard::Guard;
 pub use command::import::{Import, ImportedChange, ImportedLease};
 pub use command::maintenance::{Alarm, AlarmKind, Maintenance, MaintenanceWrite};
+pub use command::message::Message;
 pub use command::origin::Origin;
 pub use command::request_key::{RequestKey, SessionRequest};
 pub use command::result::{Failure, WriteResult};

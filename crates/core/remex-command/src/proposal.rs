@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::auth::LeaseUse;
-use crate::{Applied, Caller, ClusterVersion, Op, Origin, RequestKey, Revision, Touch};
+use crate::{Applied, Caller, ClusterVersion, Message, Op, Origin, RequestKey, Revision, Touch};
 
 /// One command in the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -12,6 +12,8 @@ pub struct Proposal {
     pub origin: Option<Box<Origin>>,
     /// Idempotency key, if the client sent one.
     pub request_key: Option<RequestKey>,
+    /// Stored with the revision, if the proposal creates one.
+    pub message: Option<Message>,
     /// What the state is asked to do.
     pub op: Op,
 }
@@ -28,11 +30,14 @@ pub struct Receipt {
 impl Proposal {
     /// Creates a proposal without an origin.
     pub fn new(op: Op, request_key: Option<RequestKey>) -> Self {
-        Self { origin: None, request_key, op }
+        Self { origin: None, request_key, message: None, op }
     }
 
     /// Returns the cluster version that the proposal needs.
     pub fn since(&self) -> ClusterVersion {
+        if self.message.is_some() {
+            return self.op.since().max(ClusterVersion::MESSAGES);
+        }
         if let Some(Origin { caller: Caller::Certificate(name), .. }) = self.origin.as_deref() {
             return self.op.since().max(name.since());
         }

@@ -48,7 +48,7 @@ pub use remex_command::{
     ErrorCode, ErrorKind, ExtendedCommand, Failure, Field, Get, GetResponse, Guard, Import,
     ImportedChange, ImportedLease, Incarnation, Index, Item, Key, KeyRange, LEASES_MAX, Lease,
     LeasePage, Limits, List, ListResponse, LogTime, Maintenance, MaintenanceWrite, Member,
-    MemberChange, Membership, MembershipChange, MembershipError, NodeId, Operation,
+    MemberChange, Membership, MembershipChange, MembershipError, Message, NodeId, Operation,
     OperationResult, Order, Origin, Outcome, Predicate, ProposalId, QuorumView, ReadLeases,
     ReadOptions, Record, Refusal, Relation, RequestKey, Retry, Revision, SESSION_ID_MIN,
     SESSIONS_MAX, SessionRequest, Setting, SettingChange, SettingId, Settings, SupportedVersions,

@@ -110,8 +110,9 @@ impl<E: Engine> State<E> {
             self.durable <= self.tables.meta.applied,
             "the engine contains only applied entries"
         );
-        let is_written =
-            self.is_durable(self.applied(), self.oldest_revision()) && !self.drops_history;
+        let is_written = self.is_durable(self.applied(), self.oldest_revision())
+            && self.tables.droppable.floor() >= self.tables.meta.history.floor()
+            && !self.drops_history;
         (self.layers.lower.frozen.is_none() && !is_written).then(|| self.freeze_active())
     }
 

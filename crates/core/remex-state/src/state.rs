@@ -161,14 +161,14 @@ impl<E: Engine> State<E> {
 
     /// Returns the keys that the table must keep, each with the size of its entry. The result can differ between nodes.
     pub fn erased_keys(&self) -> impl Iterator<Item = (&Bytes, usize)> {
-        self.tables.forgotten.current.needed(self.oldest_revision(), &self.tables.audit)
+        self.tables.forgotten.current.needed(self.tables.meta.history.floor(), &self.tables.audit)
     }
 }
 
 /// The extent of the history, which can differ between nodes.
 impl<E: Engine> State<E> {
     /// Returns the oldest readable revision. Changes after this revision are available, but its own
-    /// changes may not be.
+    /// changes may not be. Lasting folders can have earlier revisions.
     pub fn oldest_revision(&self) -> Revision {
         self.tables.meta.history.oldest()
     }
@@ -276,9 +276,15 @@ impl<E: Engine> State<E> {
         let oldest = self.oldest_revision();
         self.drop_compacted_history();
         if self.oldest_revision() == oldest {
-            match self.tables.settings.folders.end_of_oldest(&self.tables.meta, part) {
-                Some(end) => self.tables.meta.history.drop_before(end),
-                None => self.tables.meta.drop_history(),
+            let Tables { settings, meta, .. } = &mut self.tables;
+            // The oldest revisions are those of lasting folders. Dropping them helps only if they are large.
+            let lasting_bytes = settings.folders.lasting_bytes();
+            let is_small = lasting_bytes < settings.folders.total_bytes(meta) / 2;
+            let spares_lasting = lasting_bytes > 0 && is_small && oldest < meta.revision;
+            match settings.folders.end_of_oldest(meta, part, spares_lasting) {
+                end if spares_lasting => meta.history.drop_before(end.unwrap_or(meta.revision)),
+                Some(end) => meta.history.drop_all_before(end),
+                None => meta.drop_history(),
             }
         }
         self.tables.update_sizes();

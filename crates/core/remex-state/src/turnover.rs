@@ -92,12 +92,14 @@ impl<E: Engine> State<E> {
     /// Returns whether a longer pause would no longer count for the age of some history that is worth freeing.
     fn history_stops_aging(&self, idle_ms: u64) -> bool {
         // Sizes are known only at marks, so an empty history can still have one.
-        if self.oldest_revision() == self.revision() || self.history_bytes() < EXPIRING_BYTES_MIN {
+        if self.tables.meta.history.floor() == self.revision()
+            || self.history_bytes() < EXPIRING_BYTES_MIN
+        {
             return false;
         }
         let Tables { meta, settings, .. } = &self.tables;
         let retention = self.tables.timeline().retention();
-        if idle_ms >= age_step_ms(&retention) {
+        if idle_ms >= age_step_ms(&retention) && meta.history.oldest() < meta.revision {
             return true;
         }
         settings.folders.configured().any(|folder| {

@@ -77,7 +77,8 @@ pub async fn read(
 fn memory_bytes(changes: &[PastChange]) -> usize {
     let bytes = |change: &PastChange| {
         let values = change.record.iter().chain(&change.previous).map(|it| it.value.bytes.len());
-        size_of::<PastChange>() + change.key.bytes().len() + values.sum::<usize>()
+        let message_bytes = change.message.as_ref().map_or(0, |message| message.as_str().len());
+        size_of::<PastChange>() + message_bytes + change.key.bytes().len() + values.sum::<usize>()
     };
     changes.iter().map(bytes).sum()
 }

@@ -44,6 +44,7 @@ pub mod import;
 pub mod json;
 pub mod lease;
 pub mod lock;
+pub mod old_writes;
 mod past;
 pub mod patch;
 pub mod pool;

@@ -146,7 +146,7 @@ fn propose(
     env: &Environment,
 ) -> Operation {
     let origin = env.settings.users.then(|| origin(Caller::Node));
-    Operation::write(ops, Proposal { origin, request_key, op }, env)
+    Operation::write(ops, Proposal { origin, request_key, message: None, op }, env)
 }
 
 fn put(key: &str, value: &str) -> Write {

@@ -34,7 +34,7 @@ impl Client {
             true => Caller::Certificate(name("alice")),
             false => Caller::Token(BOB_TOKEN),
         };
-        let mut proposal = Proposal { origin: Some(origin(caller)), request_key: None, op };
+        let mut proposal = Proposal { origin: Some(origin(caller)), ..op.into() };
         if !is_step && !authorization.allows(&proposal) && self.rng.chance(8_000) {
             proposal.origin = Some(origin(Caller::Token(ROOT_TOKEN)));
         }

@@ -1,5 +1,6 @@
 // Fields, forms and dialogs.
 
+import { fromText } from './bytes.js';
 import { fill, h } from './dom.js';
 import { button, problem, whileBusy } from './ui.js';
 
@@ -32,6 +33,15 @@ export function select(options, selected, label = String) {
 export function field(label, control, help) {
   if (control.getAttribute('type') === 'checkbox') return h('label', { class: 'check' }, control, label);
   return h('div', { class: 'field' }, h('label', {}, h('span', {}, label), control), help && h('small', { class: 'muted' }, help));
+}
+
+/**
+ * The reason for a change of keys. `query` returns it as the parameter of the write.
+ * @returns {{field: HTMLElement, query: () => {message: string | null}}}
+ */
+export function messageField() {
+  const text = input({ class: 'optional', placeholder: 'optional, shown in the history', maxlength: 1024 });
+  return { field: field('Reason', text), query: () => ({ message: fromText(text.value) || null }) };
 }
 
 /**
@@ -84,8 +94,8 @@ export function dialog(title, content) {
  */
 export function ask(title, parts) {
   dialog(title, (close) => {
-    // Without a field, the focus begins on the harmless button.
-    const hasField = parts.body.flat(2).some((it) => it instanceof Element && it.querySelector('input, select'));
+    // Without a field to fill in, the focus begins on the harmless button.
+    const hasField = parts.body.flat(2).some((it) => it instanceof Element && it.querySelector('input:not(.optional), select'));
     const others = button('Cancel', close, { autofocus: !hasField });
     return form({ ...parts, others, action: () => Promise.resolve(parts.action()).then(close) });
   });

@@ -25,7 +25,7 @@
  */
 /** @typedef {{from: number, to: number, items: Difference[], next: string | null}} Comparison */
 /** @typedef {{to: number, revision: number, count: number, changes: Difference[], truncated: boolean, warnings: string[]}} Reverted */
-/** @typedef {ValueFields & {type: string, key: WireKey, revision: number, time?: string | null, user?: string | null, diff?: Difference}} Change */
+/** @typedef {ValueFields & {type: string, key: WireKey, revision: number, time?: string | null, user?: string | null, message?: string, diff?: Difference}} Change */
 /** @typedef {{revision: number, items: Change[], next: string | null, end: {detail: string, hint?: string} | null}} HistoryPage */
 /** @typedef {{from: WireKey, to: WireKey, replaces: boolean, equal: boolean}} TransferredKey */
 /** @typedef {{revision: number, count: number, keys: TransferredKey[], changes: Difference[], truncated: boolean, warnings?: string[]}} Transferred */

@@ -345,3 +345,16 @@ test('the live list filters, pauses, and stays short under a flood of writes', a
   });
   assert.ok((await rows.allTextContents()).every((text) => text.includes('flood/match')));
 });
+
+test('the reason of a change is stored, and shown as plain text', async (t) => {
+  const reason = '<b>für</b> 100% & more';
+  await cluster.put('reasons/a', '1');
+  const { page } = await openView(t, 'keys?key=reasons/a');
+  await click(page, 'Delete');
+  await page.getByRole('textbox', { name: 'Reason' }).fill(reason);
+  await click(page.getByRole('dialog'), 'Delete');
+  await sees(page.locator('body'), 'Deleted reasons/a');
+  await visit(page, 'history?key=reasons/a');
+  await sees(page.locator('.timeline .reason'), reason);
+  await assertAccessible(page);
+});

@@ -28,6 +28,7 @@ mod lease;
 mod lock;
 mod media;
 mod membership;
+mod message;
 mod objects;
 mod page;
 mod path;

@@ -14,7 +14,7 @@ use remex_server::{Class, Conventions, Handler, Protocol, RequestBody, RewriteEr
 use super::query::Query;
 use super::state::NativeState;
 use super::watch::Reconnect;
-use super::{path, routes};
+use super::{message, path, routes};
 use crate::conventions::NativeConventions;
 use crate::route::{Route, may_have};
 
@@ -52,6 +52,8 @@ impl Protocol for Native {
             let route = if is_long_poll { self.long_poll } else { Route::Key };
             let mut class = routes::KEY.route(route).class(head, limits);
             class.has_fast_path = !is_long_poll && routes::KEY.operation(&head.method).is_some();
+            // Only the router reads a message.
+            class.has_fast_path &= !may_have(head, &[message::NAME]) || head.method.is_safe();
             class.waits_for_capacity = true;
             class.memory = class.memory.filter(|_| !reserves_late(head));
             return Some(class);

@@ -19,6 +19,7 @@ use remex::Config;
 use remex::offline::addresses::find_own_mismatch;
 use remex::offline::adoption::{Conversion, DiskNeed, Origin, Unfinished, available_bytes};
 use remex_input::size;
+use remex_input::temporary::Temporary;
 use remex_input::text::counted;
 use remex_model::{MemberRole, Revision};
 
@@ -109,7 +110,7 @@ impl Run<'_> {
         // The mode of a new temporary directory would let other users look into it.
         let mut builder = tempfile::Builder::new();
         builder.prefix("remex-check-").permissions(Permissions::from_mode(0o700));
-        let folder = builder.tempdir().map_err(|error| unusable(&error))?;
+        let folder = Temporary::create(|| builder.tempdir()).map_err(|error| unusable(&error))?;
 
         let Source { origin, etcd, mut lines } = self.read(folder.path(), &failed)?;
         let started = Instant::now();

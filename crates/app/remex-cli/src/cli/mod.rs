@@ -9,9 +9,10 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use clap::error::ErrorKind;
-use clap::{CommandFactory, FromArgMatches};
+use clap::{ArgMatches, CommandFactory, FromArgMatches};
 
 use crate::commands::Cli;
+use crate::options::message;
 use crate::terminal::exit::Exit;
 use crate::terminal::{help, output, shell, width};
 
@@ -35,20 +36,24 @@ pub(crate) fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Cli, Exi
         command = command.term_width(0);
     }
     let matches = command.try_get_matches_from(&args);
-    matches.and_then(|matches| Cli::from_arg_matches(&matches)).map_err(|error| {
-        match error.kind() {
-            ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
-                let written = output::write(help::fitted(&error.render().to_string()).as_bytes());
-                written.map_or_else(|failure| failure.exit.into(), |()| ExitCode::SUCCESS)
-            }
-            ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
-                output::note(help::fitted(&error.render().to_string()).trim_end());
-                Exit::Usage.into()
-            }
-            _ => {
-                mistake::lines(&error, &args).iter().for_each(|line| output::note_line(line));
-                Exit::Usage.into()
-            }
+    matches.and_then(|matches| convert(&matches)).map_err(|error| match error.kind() {
+        ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
+            let written = output::write(help::fitted(&error.render().to_string()).as_bytes());
+            written.map_or_else(|failure| failure.exit.into(), |()| ExitCode::SUCCESS)
+        }
+        ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
+            output::note(help::fitted(&error.render().to_string()).trim_end());
+            Exit::Usage.into()
+        }
+        _ => {
+            mistake::lines(&error, &args).iter().for_each(|line| output::note_line(line));
+            Exit::Usage.into()
         }
     })
+}
+
+fn convert(matches: &ArgMatches) -> Result<Cli, clap::Error> {
+    let mut cli = Cli::from_arg_matches(matches)?;
+    cli.globals.message = message::find(matches);
+    Ok(cli)
 }

@@ -18,7 +18,7 @@ mod warnings;
 
 use clap::{CommandFactory, Parser, Subcommand};
 
-use crate::options::Globals;
+use crate::options::{Globals, message};
 use crate::runtime::{block_on, interruptible};
 use crate::terminal::exit::Failure;
 use crate::terminal::front_page::FRONT_PAGE;
@@ -32,6 +32,7 @@ use crate::terminal::front_page::FRONT_PAGE;
     disable_help_subcommand = true,
     subcommand_required = true,
     arg_required_else_help = true,
+    mut_subcommands = message::add_option,
     infer_long_args = false
 )]
 pub(crate) struct Cli {
@@ -98,6 +99,7 @@ enum Command {
 pub(crate) fn run(cli: Cli) -> Result<(), Failure> {
     let globals = &cli.globals;
     globals.detect_default_context();
+    message::check(globals.message.as_deref().unwrap_or_default())?;
     match cli.command {
         Command::Serve(serve) => serve.run(globals),
         Command::Dev(dev) => dev.run(globals),

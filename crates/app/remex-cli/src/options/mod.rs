@@ -2,6 +2,7 @@
 
 pub(crate) mod contexts;
 pub(crate) mod credentials;
+pub(crate) mod message;
 pub(crate) mod target;
 mod tls;
 pub(crate) mod variables;
@@ -61,6 +62,9 @@ pub(crate) struct Globals {
     /// When to use colors
     #[arg(long, global = true, hide = true, value_name = "WHEN", default_value = "auto")]
     pub(crate) color: ColorChoice,
+    /// Only some commands have this [option](message).
+    #[arg(skip)]
+    pub(crate) message: Option<String>,
     /// Selected at its first use, so that a broken file of contexts affects only commands that need a cluster.
     #[arg(skip)]
     target: Arc<OnceLock<Result<Target, Failure>>>,

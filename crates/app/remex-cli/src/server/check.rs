@@ -8,6 +8,7 @@ use remex::offline::last_membership;
 use remex::{Config, Node, Security};
 use remex_input::hint::NodeOption::{self, Listen, PeerListen};
 use remex_input::lookup;
+use remex_input::temporary::Temporary;
 use remex_migrate::adopt::{Adoption, Rehearsal};
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
@@ -107,8 +108,11 @@ fn check_node(
     let mut options = server.security.options.clone();
     if let Some(etcd) = &server.etcd {
         // New certificates must not be written to the data directory.
-        let scratch =
-            etcd.signs_certificates().then(tempfile::tempdir).transpose().map_err(|error| {
+        let scratch = etcd
+            .signs_certificates()
+            .then(|| Temporary::create(tempfile::tempdir))
+            .transpose()
+            .map_err(|error| {
                 Failure::new(Exit::Failure, format!("cannot create a temporary directory: {error}"))
                     .remedy("set TMPDIR to a writable directory")
             })?;

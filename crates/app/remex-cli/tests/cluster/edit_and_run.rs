@@ -9,7 +9,7 @@ use remex_testkit::cluster::{Cluster, new_command};
 use crate::cluster::{binary, get, put, restart_all, start, text_at};
 
 /// Runs a shell script in which `remex` is the tested program, and contacts the first node.
-fn shell(cluster: &Cluster, script: &str) -> Output {
+pub(crate) fn shell(cluster: &Cluster, script: &str) -> Output {
     let path = format!("{}:{}", binary().parent().unwrap().display(), env!("PATH"));
     let mut command = new_command("sh");
     command.args(["-c", script]).current_dir(cluster.directory()).env_remove("VISUAL");
@@ -87,18 +87,24 @@ fn edit_shows_conflict_and_offers_ways_on() {
 }
 
 #[test]
+fn signal_leaves_no_draft() {
+    let cluster = start(1);
+    for signal in ["TERM", "HUP", "USR1", "ALRM", "XCPU"] {
+        let wait = "while kill -0 $REMEX 2>/dev/null; do sleep 1; done";
+        let (exit, output) =
+            edit(&cluster, &format!(r#"echo x > "$1"; kill -{signal} $REMEX; {wait}"#), "");
+        assert!(exit > Some(128) && count_drafts(&cluster) == 0, "{signal}: {output}");
+    }
+}
+
+#[test]
 fn edit_keeps_text_after_every_failure() {
     let mut cluster = start(1);
     put(&cluster.nodes()[0], "a", "old");
-    let terminates = "kill $REMEX; while kill -0 $REMEX 2>/dev/null; do sleep 1; done";
-    for (text, failure, code) in
-        [("one", "exit 3", 1), ("two", "exit 130", 130), ("three", terminates, 143)]
-    {
-        let (exit, output) = edit(&cluster, &format!(r#"printf {text} > "$1"; {failure}"#), "");
-        assert_eq!(exit, Some(code), "{output}");
-        store_kept_text(&cluster, &output);
-        assert_eq!(get(&cluster.nodes()[0], "a"), text);
-    }
+    let (exit, output) = edit(&cluster, r#"printf three > "$1"; exit 3"#, "");
+    assert_eq!(exit, Some(1), "{output}");
+    store_kept_text(&cluster, &output);
+    assert_eq!(get(&cluster.nodes()[0], "a"), "three");
     let kills =
         format!(r#"echo four > "$1"; kill -9 {}"#, cluster.nodes()[0].process_id().unwrap());
     let (exit, output) = edit(&cluster, &kills, "");

@@ -41,6 +41,7 @@ mod kube_fold;
 mod kube_log;
 mod kube_objects;
 mod kube_undo;
+mod lasting_history;
 mod leases;
 mod load;
 mod local_console;

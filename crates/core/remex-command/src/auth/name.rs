@@ -133,8 +133,7 @@ mod tests {
         let caller = Caller::Certificate(name);
         let origin =
             Origin { caller, address: None, request_id: String::new(), wants_previous: false };
-        let mut all =
-            vec![Proposal { origin: Some(origin.into()), request_key: None, op: Op::NOTHING }];
+        let mut all = vec![Proposal { origin: Some(origin.into()), ..Op::NOTHING.into() }];
         all.extend(changes.map(|it| Proposal::new(Op::Auth(it.into()), None)));
         all.extend(writes.map(|it| Proposal::new(Op::Admin(it.into()), None)));
         all

@@ -111,7 +111,8 @@ impl Decoder {
     }
 
     /// Returns the next byte without reading it.
-    pub(crate) fn peek(&self) -> Option<u8> {
+    #[doc(hidden)]
+    pub fn peek(&self) -> Option<u8> {
         self.input.first().copied()
     }
 

@@ -1,4 +1,4 @@
-//! The encoding of a [`Proposal`]. After the optional [`Origin`] comes one of two frames.
+//! The encoding of a [`Proposal`]. After the optional [`Origin`] and the optional `u8 5, bytes message` comes one of two frames.
 //!
 //! The **long frame** holds a list of writes. Other operations take the place of the only write, with a tag of
 //! their own. Changes of settings are one write each.
@@ -35,8 +35,8 @@ use crate::backup::BackupWrite;
 use crate::mirror::MirrorWrite;
 use crate::{
     AdminWrite, Condition, DecodeError, Decoder, DeleteStep, Encoder, Guard, Import, Irregular,
-    Key, KeyRange, MaintenanceWrite, Op, Origin, Proposal, Replacement, RequestKey, Revision,
-    SessionRequest, SettingChange, Transaction, Write,
+    Key, KeyRange, MaintenanceWrite, Message, Op, Origin, Proposal, Replacement, RequestKey,
+    Revision, SessionRequest, SettingChange, Transaction, Write,
 };
 
 /// The first byte after the head of a frame.
@@ -63,6 +63,8 @@ pub(crate) const ABORT: Write = Write::RenewLease { lease: 0 };
 
 const LONG_VERSION_MAX: u8 = 3;
 const SHORT_VERSION: u8 = 4;
+/// Takes the place of a version, so that earlier releases reject the proposal.
+const MESSAGE_MARK: u8 = 5;
 
 const FLAG_REQUEST_KEY: u8 = 1;
 const FLAG_DELETE_STEP: u8 = 2;
@@ -90,6 +92,10 @@ impl Proposal {
     pub fn decode(input: Bytes) -> Result<Self, DecodeError> {
         let (origin, input) = Origin::split(input)?;
         let mut decoder = Decoder::new(input);
+        let message = match decoder.peek() {
+            Some(MESSAGE_MARK) => Some(Message::decode(skip_tag(&mut decoder)?)?),
+            _ => None,
+        };
         let (head, frame) = match decoder.u8("command version")? {
             1..=LONG_VERSION_MAX => {
                 let head = Head::decode(&mut decoder)?;
@@ -103,6 +109,7 @@ impl Proposal {
         Ok(Self {
             origin,
             request_key: head.request_key,
+            message,
             op: op.with_head(head.conditions, head.step),
         })
     }
@@ -112,6 +119,10 @@ impl Proposal {
         let mut out = Vec::with_capacity(self.capacity());
         let mut encoder = Encoder::new(&mut out);
         self.origin.iter().for_each(|origin| origin.encode(&mut encoder));
+        if let Some(message) = &self.message {
+            encoder.u8(MESSAGE_MARK);
+            message.encode(&mut encoder);
+        }
         self.encode_op(&self.op, &mut encoder);
         Bytes::from(out)
     }

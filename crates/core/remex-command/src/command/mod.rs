@@ -10,6 +10,7 @@ pub(crate) mod delete_step;
 pub(crate) mod guard;
 pub(crate) mod import;
 pub(crate) mod maintenance;
+pub(crate) mod message;
 pub(crate) mod origin;
 pub(crate) mod request_key;
 pub(crate) mod result;

@@ -15,6 +15,8 @@
 //! | 8 | any text as the name of a user or role; more users, roles and permissions |
 //! | 8 | mirrors of etcd |
 //! | 8 | values above 1.5 MiB, and the settings that allow them |
+//! | 9 | the message of a change |
+//! | 9 | the settings `value-format` and `value-schema` |
 //!
 //! Two nodes use the newest version that both support. The version of a cluster is part of its
 //! [`Membership`](crate::Membership). The first command that needs a newer version raises it, but only if
@@ -75,6 +77,12 @@ impl ClusterVersion {
     /// The first version with *huge* values, which exceed [`Limits::VALUE_BYTES_CEILING`](crate::Limits::VALUE_BYTES_CEILING).
     pub const HUGE_VALUES: Self = Self(8);
 
+    /// The version of a cluster that has taken over the data of etcd. Members of 0.5 can take part in that.
+    pub const ADOPTION: Self = Self(8);
+
+    /// The first version that stores a [`Message`](crate::Message) with a revision.
+    pub const MESSAGES: Self = Self(9);
+
     /// Returns the first release of Remex that supports this version. Members cannot return to an earlier one.
     pub fn first_release(self) -> &'static str {
         match self.0 {
@@ -82,7 +90,8 @@ impl ClusterVersion {
             2..=3 => "0.2",
             4..=6 => "0.3",
             7 => "0.4",
-            8.. => "0.5",
+            8 => "0.5",
+            9.. => "0.6",
         }
     }
 
@@ -116,7 +125,7 @@ impl SupportedVersions {
     /// The versions of the peer protocol that this program supports. A new setting raises the newest one.
     pub const OWN: Self = Self {
         oldest: ClusterVersion::FIRST,
-        newest: ClusterVersion::WIDE_ACCOUNTS.or_newer(definitions::NEWEST_VERSION),
+        newest: ClusterVersion::MESSAGES.or_newer(definitions::NEWEST_VERSION),
     };
 
     /// The versions of a program that does not send its supported versions.

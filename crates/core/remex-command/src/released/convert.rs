@@ -5,10 +5,10 @@ use bytes::Bytes;
 use crate::backup::BackupWrite;
 use crate::mirror::MirrorWrite;
 use crate::{
-    Applied, Base, ClusterVersion, Command, Declined, DecodeError, Error, Failure, Guard, Import,
-    Key, KeyRange, Limits, MaintenanceWrite, Op, Operation, Origin, Outcome, Proposal, Receipt,
-    Refusal, Replacement, RequestKey, SettingChange, Update, Value, Write, WriteResult, Written,
-    codec,
+    Action, Applied, Base, ClusterVersion, Command, Declined, DecodeError, Error, Failure, Guard,
+    Import, Key, KeyRange, Limits, MaintenanceWrite, Message, Op, Operation, Origin, Outcome,
+    Proposal, Receipt, Refusal, Replacement, RequestKey, SESSION_ID_MIN, SettingChange, Update,
+    Value, Write, WriteResult, Written, codec,
 };
 
 impl Proposal {
@@ -29,7 +29,7 @@ impl Proposal {
             }
             _ => Op::writes(writes),
         };
-        Self { origin, request_key, op: op.with_head(conditions, delete_step) }
+        Self { origin, request_key, message: None, op: op.with_head(conditions, delete_step) }
     }
 
     /// Converts a released command of any kind.
@@ -66,6 +66,15 @@ impl Proposal {
             origin: self.origin.clone(),
         }
     }
+}
+
+fn can_change_keys(op: &Op) -> bool {
+    op.footprint().any(|touch| match touch.action {
+        Action::Put(_) | Action::SetLease | Action::Delete | Action::DeleteInSteps => true,
+        // A client session is a lease without keys.
+        Action::Revoke => touch.lease_use().is_some_and(|(lease, _)| lease < SESSION_ID_MIN),
+        _ => false,
+    })
 }
 
 fn to_setting_change(write: &Write) -> Option<SettingChange> {
@@ -279,6 +288,16 @@ impl ExtendedCommand {
     pub fn into_parts(self) -> (Command, Vec<SettingChange>) {
         let settings = self.settings().to_vec();
         (self.command, settings)
+    }
+
+    /// Stores a message with the revision of the command. A command that cannot change keys ignores it, and so does not need
+    /// [`ClusterVersion::MESSAGES`].
+    #[must_use]
+    pub fn with_message(mut self, message: Option<Message>) -> Self {
+        if message.is_none() || can_change_keys(&self.proposal.op) {
+            self.proposal.message = message;
+        }
+        self
     }
 
     /// Sets [`Command::origin`].

@@ -1,6 +1,6 @@
 //! Reads of the history: which changes a range of keys has had, when, and by which user.
 
-use crate::{Key, KeyRange, Record, Revision};
+use crate::{Key, KeyRange, Message, Record, Revision};
 
 /// A read of one page of the changes in a range: newest revision first, and the changes of one revision by key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -76,11 +76,22 @@ pub struct PastChange {
     pub time_ms: Option<u64>,
     /// Name of the user that has made the change. `None` without users, for an expiry, or if it was not recorded.
     pub user: Option<String>,
+    /// The reason that the client has given. It expires with the revision, even if the value is still stored.
+    pub message: Option<Message>,
 }
 
 impl PastChange {
     /// Creates a change without a previous record, a time and a user.
     pub fn new(revision: Revision, key: Key, record: Option<Record>) -> Self {
-        Self { revision, key, record, previous: None, is_expired: false, time_ms: None, user: None }
+        Self {
+            revision,
+            key,
+            record,
+            previous: None,
+            is_expired: false,
+            time_ms: None,
+            user: None,
+            message: None,
+        }
     }
 }

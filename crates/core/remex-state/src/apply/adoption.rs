@@ -11,7 +11,7 @@ use std::sync::Arc;
 use remex_engine::Engine;
 use remex_model::auth::Rules;
 use remex_model::{
-    Error, Import, Index, MaintenanceWrite, Membership, Revision, SettingChange, SupportedVersions,
+    ClusterVersion, Error, Import, Index, MaintenanceWrite, Membership, Revision, SettingChange,
     Term,
 };
 
@@ -53,7 +53,7 @@ impl<E: Engine> State<E> {
     pub fn load(&mut self, step: &Import) -> Result<Vec<Change>, Fatal> {
         // The cluster version decides how the engine stores large values, so it must be final before the first flush.
         let membership = Arc::make_mut(&mut self.tables.meta.membership);
-        membership.raise_version(SupportedVersions::OWN.newest);
+        membership.raise_version(ClusterVersion::ADOPTION);
         // The write buffer normally counts keys and values with their log entry, but these changes have no entry.
         for change in &step.changes {
             self.layers.active.bytes += change.key.as_bytes().len();

@@ -5,8 +5,8 @@ use remex_command::{Applied, Declined, Op, Proposal, Receipt, Replacement};
 use remex_engine::Engine;
 use remex_model::auth::Identity;
 use remex_model::{
-    Condition, DeleteStep, Failure, Guard, Import, RequestKey, Revision, Transaction, Write,
-    WriteResult,
+    Condition, DeleteStep, Failure, Guard, Import, Message, RequestKey, Revision, Transaction,
+    Write, WriteResult,
 };
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -33,6 +33,7 @@ pub(super) struct Attempt<'a, E> {
     /// Number of `changes` that the audit log has seen.
     audited: usize,
     request_key: Option<RequestKey>,
+    message: Option<Message>,
     /// The bytes whose hash is the fingerprint of the request.
     request: Bytes,
     conditions: Vec<Condition>,
@@ -58,7 +59,7 @@ impl<E: Engine> Attempt<'_, E> {
     ) -> Result<Receipt, Stop> {
         let identity = auth::authorize(&proposal, &state.tables, &state.layers)?;
         read_only::check(&proposal.op, &state.tables)?;
-        let Proposal { origin, request_key, op } = proposal;
+        let Proposal { origin, request_key, message, op } = proposal;
         let sender = Sender { origin: origin.as_deref(), user: identity.user };
         let records = sender.describe(&op, &state.tables);
         let mut attempt = Attempt {
@@ -68,6 +69,7 @@ impl<E: Engine> Attempt<'_, E> {
             audited: changes.len(),
             changes,
             request_key,
+            message,
             request,
             conditions: Vec::new(),
             step: None,
@@ -247,6 +249,7 @@ impl<E: Engine> Attempt<'_, E> {
             writer.deletes_through = progress.through;
         }
         writer.reads = self.reads;
+        writer.message = self.message.take();
         writer.user_id = self.identity.user_id;
         writer.returns_previous =
             self.identity.is_unrestricted || self.sender.origin.is_some_and(|it| it.wants_previous);

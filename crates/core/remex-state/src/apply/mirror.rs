@@ -211,7 +211,7 @@ fn write_gap(state: &mut State<impl Engine>, kind: StepKind, step: &Import) -> R
     gaps.pop_if(|gap| gap.last == *position);
     gaps.push(Gap { last: *position, next: step.revision, time_ms: meta.time_ms });
     if gaps.len() > GAPS_MAX {
-        meta.history.drop_before(gaps.remove(0).next);
+        meta.history.drop_all_before(gaps.remove(0).next);
     }
     // Watchers must not take these changes for all changes. They find the gap when they read the stored history.
     write_revisions(state, &step.changes, &mut Vec::new())?;

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use remex_engine::Engine;
 use remex_model::{
-    ImportedChange, Key, KeyRange, Operation, OperationResult, Record, Revision, SettingChange,
-    Value, Write, WriteResult,
+    ImportedChange, Key, KeyRange, Message, Operation, OperationResult, Record, Revision,
+    SettingChange, Value, Write, WriteResult,
 };
 
 use super::lease::RevokeStep;
@@ -44,6 +44,7 @@ pub(super) struct RevisionWriter<'a, E> {
     pub(super) reads: Reads,
     /// The id of the user that has sent the command, or 0.
     pub(super) user_id: u64,
+    pub(super) message: Option<Message>,
     /// Whether the results have the replaced records, for which the sender needs the permission to read.
     pub(super) returns_previous: bool,
     changes: &'a mut Vec<Change>,
@@ -74,6 +75,7 @@ impl<'a, E: Engine> RevisionWriter<'a, E> {
             fetched,
             reads: Reads::skipped(),
             user_id: 0,
+            message: None,
             returns_previous: false,
             first_change: changes.len(),
             first_line: state.layers.active.log.len(),
@@ -235,6 +237,9 @@ impl<'a, E: Engine> RevisionWriter<'a, E> {
         if lines > 0 {
             let user_id = if self.is_expiry { 0 } else { self.user_id };
             state.tables.stamp_revision(&mut state.layers.active, first_line, user_id);
+            if let Some(message) = self.message {
+                state.tables.store_message(&mut state.layers.active, first_line, message);
+            }
         }
     }
 

@@ -16,7 +16,7 @@ use std::ops::{Range, RangeBounds};
 
 use bytes::{Bytes, BytesMut};
 use remex_engine::{Gaps, range_through, row_cost};
-use remex_model::Revision;
+use remex_model::{Message, Revision};
 
 use super::lazy_record::PartialRecord;
 use super::record::StoredRecord;
@@ -291,6 +291,7 @@ pub(crate) struct Buffer {
     pub(crate) log: Vec<ChangeLine>,
     /// The times and users of the revisions, in order.
     pub(crate) stamps: Vec<Stamp>,
+    pub(crate) messages: BTreeMap<Revision, Message>,
     /// For each lease and key: whether the key was attached to the lease or detached from it.
     pub(crate) leased: BTreeMap<(u64, Bytes), bool>,
     /// The encoded audit records of each class, with their sequence numbers.

@@ -7,7 +7,7 @@ use remex_model::{HistoryEnd, KeyRange, Revision};
 
 use crate::error::Fatal;
 use crate::state::State;
-use crate::tables::stamps::{stamp_of, time_of};
+use crate::tables::stamps::{next_stamp, stamp_of, time_of};
 
 /// The search tries this number of revisions without a time one by one, and then doubles its steps.
 const UNTIMED_MAX: u64 = 64;
@@ -43,7 +43,7 @@ pub fn revision_at<E: Engine, S: Deref<Target = State<E>>>(
         if first > oldest && stamp.is_some_and(|stamp| stamp.time_ms == 0) {
             let mut end = HistoryEnd::default();
             end.revision = first;
-            return Ok(Err(with_time(&state(), end)?));
+            return Ok(Err(with_time(&state(), range, end)?));
         }
     }
     // Revision 1 is the empty store.
@@ -51,7 +51,7 @@ pub fn revision_at<E: Engine, S: Deref<Target = State<E>>>(
         return Ok(Ok(oldest));
     }
     let state = state();
-    let end = with_time(&state, state.history_end(range))?;
+    let end = with_time(&state, range, state.history_end(range))?;
     let is_reached = end.revision == oldest && end.time_ms.is_some_and(|it| it <= time_ms);
     Ok(if is_reached { Ok(oldest) } else { Err(end) })
 }
@@ -84,7 +84,16 @@ fn next_timed<E: Engine, S: Deref<Target = State<E>>>(
 ) -> Result<Option<(Revision, u64)>, Fatal> {
     let first = state().tables.meta.history.end_of_gap(first).unwrap_or(first);
     let first = state().tables.mirror.gap_at(first).map_or(first, |gap| gap.next);
-    let mut offset = 0;
+    if first <= last
+        && let Some(time_ms) = time_of(&state().layers, first)?
+    {
+        return Ok(Some((first, time_ms)));
+    }
+    // In the past of a lasting folder, few revisions have a stamp, and the growing steps must not skip them.
+    let stamp = next_stamp(&state().layers, first)?;
+    let later = stamp.filter(|it| it.time_ms > 0 && first < it.first && it.first <= last);
+    let last = later.map_or(last, |stamp| stamp.first);
+    let mut offset = 1;
     while first.get() + offset <= last.get() {
         let revision = Revision(first.get() + offset);
         if let Some(time_ms) = time_of(&state().layers, revision)? {
@@ -92,15 +101,18 @@ fn next_timed<E: Engine, S: Deref<Target = State<E>>>(
         }
         offset += if offset < UNTIMED_MAX { 1 } else { offset };
     }
-    Ok(None)
+    Ok(later.map(|stamp| (stamp.first, stamp.time_ms)))
 }
 
 /// Adds the time to the end of a history.
 pub(super) fn with_time(
     state: &State<impl Engine>,
+    range: &KeyRange,
     mut end: HistoryEnd,
 ) -> Result<HistoryEnd, Fatal> {
-    let marked = || state.tables.meta.history.marked_time(end.revision);
+    let store = &state.tables.meta.history;
+    let folder = state.tables.settings.folders.shortest_in(range, store);
+    let marked = || folder.map_or(store, |folder| folder.history).marked_time(end.revision);
     end.time_ms = time_of(&state.layers, end.revision)?.or_else(marked);
     Ok(end)
 }

@@ -13,6 +13,7 @@ use crate::layers::rows;
 use crate::tables::audit::AuditIndex;
 use crate::tables::droppable::is_expired;
 use crate::tables::forgotten::Forgotten;
+use crate::tables::history::History;
 use crate::tables::meta::Meta;
 use crate::tables::settings::StoredSettings;
 
@@ -42,7 +43,7 @@ pub fn export_with<E: Engine>(
 ) -> Result<Summary, SnapshotError> {
     // Read before the rows: an older limit only keeps more rows.
     let prefixes =
-        StoredSettings::read(engine, expendable, Revision(0))?.folders.limits(Revision(0));
+        StoredSettings::read(engine, expendable, Revision(0))?.folders.limits(&History::default());
     let mut scan = engine.scan(Bound::Unbounded, Bound::Unbounded, Direction::Forward);
     let (key, row) = scan.next().ok_or(SnapshotError::Empty)??;
     if key[..] != [rows::META] {

@@ -1,12 +1,13 @@
 //! The table `changes`: the keys that each revision has changed.
 //!
-//! A row is `u8 version = 1, u32 number of keys, each: u8 kind (0 put, 1 deleted, 2 expired), bytes key`.
+//! A row is `u8 version = 1, u32 number of keys, each: u8 kind (0 put, 1 deleted, 2 expired), bytes key`. From cluster version 9
+//! on, `bytes message` can follow.
 
 use std::ops::Bound;
 
 use bytes::Bytes;
 use remex_engine::{Direction, Engine, EngineError, RowSink, Rows};
-use remex_model::{DecodeError, Encoder, Revision};
+use remex_model::{DecodeError, Encoder, Message, Revision};
 
 use crate::error::Fatal;
 use crate::layers::buffer::{Buffer, ChangeKind, ChangeLine};
@@ -86,6 +87,17 @@ impl<E: Engine> ChangeLog<'_, E> {
         Ok(keys.first().is_some_and(|(_, kind)| *kind == ChangeKind::Expired))
     }
 
+    /// Returns the message of a revision.
+    pub(crate) fn message_of(&self, revision: Revision) -> Result<Option<Message>, Fatal> {
+        for buffer in self.0.buffers() {
+            if buffer.log.first().is_some_and(|line| line.revision <= revision) {
+                return Ok(buffer.messages.get(&revision).cloned());
+            }
+        }
+        let row = self.0.engine().get(&rows::numbered_key(rows::CHANGES, revision.get()))?;
+        Ok(row.map(decode_row).transpose()?.and_then(|row| row.message))
+    }
+
     /// Returns the keys of a revision, if it is in the engine.
     fn stored_keys(&self, revision: Revision) -> Result<Vec<(Bytes, ChangeKind)>, Fatal> {
         let row = self.0.engine().get(&rows::numbered_key(rows::CHANGES, revision.get()))?;
@@ -113,10 +125,14 @@ pub(super) fn fill(
     let kept = &buffer.log[buffer.log.partition_point(|line| line.revision < oldest)..];
     let revisions = kept.chunk_by(|a, b| a.revision == b.revision);
     let key = |lines: &[ChangeLine]| rows::numbered_key(rows::CHANGES, lines[0].revision.get());
-    rows::fill(revisions.map(|lines| (key(lines), Some(lines))), encode, sink)
+    rows::fill(
+        revisions.map(|lines| (key(lines), Some(lines))),
+        |lines, encoder| encode(lines, buffer, encoder),
+        sink,
+    )
 }
 
-fn encode(lines: &[ChangeLine], encoder: &mut Encoder<'_>) {
+fn encode(lines: &[ChangeLine], buffer: &Buffer, encoder: &mut Encoder<'_>) {
     encoder.count(lines.len());
     for line in lines {
         encoder.u8(match line.kind {
@@ -126,11 +142,23 @@ fn encode(lines: &[ChangeLine], encoder: &mut Encoder<'_>) {
         });
         encoder.bytes(&line.key);
     }
+    if let Some(message) = buffer.messages.get(&lines[0].revision) {
+        message.encode(encoder);
+    }
+}
+
+struct Row {
+    keys: Vec<(Bytes, ChangeKind)>,
+    message: Option<Message>,
 }
 
 pub(crate) fn decode(row: Bytes) -> Result<Vec<(Bytes, ChangeKind)>, Fatal> {
+    Ok(decode_row(row)?.keys)
+}
+
+fn decode_row(row: Bytes) -> Result<Row, Fatal> {
     rows::decode_value("changes", row, |decoder| {
-        decoder.list(5, "number of keys", |decoder| {
+        let keys = decoder.list(5, "number of keys", |decoder| {
             let kind = match decoder.u8("kind of change")? {
                 0 => ChangeKind::Put,
                 1 => ChangeKind::Deleted,
@@ -138,6 +166,8 @@ pub(crate) fn decode(row: Bytes) -> Result<Vec<(Bytes, ChangeKind)>, Fatal> {
                 other => return Err(DecodeError::unknown("kind of change", other)),
             };
             Ok((decoder.bytes("key")?, kind))
-        })
+        })?;
+        let message = decoder.peek().is_some().then(|| Message::decode(decoder)).transpose()?;
+        Ok(Row { keys, message })
     })
 }

@@ -7,10 +7,10 @@ use bytes::Bytes;
 use remex_model::Revision;
 
 use super::audit::AuditIndex;
-use super::change_log;
 use super::folders::PrefixLimits;
 use super::forgotten::Forgotten;
 use super::meta::Meta;
+use super::{change_log, stamps};
 use crate::layers::rows;
 
 /// The oldest revision and the oldest stored idempotency key that are still needed. Compaction removes
@@ -19,6 +19,7 @@ use crate::layers::rows;
 #[derive(Debug, Default)]
 pub(crate) struct Droppable {
     oldest: AtomicU64,
+    floor: AtomicU64,
     first_request: AtomicU64,
     prefixes: RwLock<PrefixLimits>,
     audit: RwLock<AuditIndex>,
@@ -36,6 +37,7 @@ impl Droppable {
         *self.audit.write().unwrap_or_else(PoisonError::into_inner) = audit;
         *self.prefixes.write().unwrap_or_else(PoisonError::into_inner) = prefixes;
         let oldest = self.oldest.swap(meta.history.oldest().get(), Ordering::Release);
+        self.floor.store(meta.history.floor().get(), Ordering::Release);
         let first_request = self.first_request.swap(meta.requests.0, Ordering::Release);
         // The table loses a key only after the oldest revision has passed its values.
         *self.forgotten.write().unwrap_or_else(PoisonError::into_inner) = Arc::clone(forgotten);
@@ -47,6 +49,10 @@ impl Droppable {
         Revision(self.oldest.load(Ordering::Acquire))
     }
 
+    pub(crate) fn floor(&self) -> Revision {
+        Revision(self.floor.load(Ordering::Acquire))
+    }
+
     pub(super) fn drops(&self, row: &[u8], value: &[u8]) -> bool {
         if row.first() == Some(&rows::AUDIT) {
             return self.audit.read().unwrap_or_else(PoisonError::into_inner).drops(row);
@@ -54,7 +60,7 @@ impl Droppable {
         if self.forgotten.read().unwrap_or_else(PoisonError::into_inner).drops(row) {
             return true;
         }
-        let oldest = self.oldest();
+        let oldest = self.floor();
         let prefixes = self.prefixes.read().unwrap_or_else(PoisonError::into_inner);
         is_expired(row, value, oldest, self.first_request.load(Ordering::Acquire), &prefixes)
     }
@@ -71,9 +77,9 @@ pub(crate) fn is_expired(
 ) -> bool {
     match row.first() {
         // The oldest readable revision needs its time.
-        Some(_) if row.starts_with(&rows::STAMPS) => {
-            rows::superseded(row).is_some_and(|last| last < oldest)
-        }
+        Some(_) if row.starts_with(&rows::STAMPS) => rows::superseded(row).is_some_and(|last| {
+            last < oldest || stamps::has_only_dropped_keys(last, value, prefixes)
+        }),
         Some(&rows::HISTORY) => rows::superseded(row).is_some_and(|by| {
             by <= oldest
                 || !prefixes.is_empty()

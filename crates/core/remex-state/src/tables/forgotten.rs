@@ -205,7 +205,7 @@ impl StoredForgotten {
         audit: &AuditIndex,
         meta: &mut Meta,
     ) -> Result<(), Fatal> {
-        let oldest = meta.history.oldest();
+        let oldest = meta.history.floor();
         let mut erasure = self.current.keys.get(key.as_bytes()).copied().unwrap_or_default();
         if let Some((since, until)) = layers.replaced_span(key.bytes(), readable)? {
             erasure.since = if erasure.until > oldest { erasure.since } else { since };

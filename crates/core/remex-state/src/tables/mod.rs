@@ -44,7 +44,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use bytes::Bytes;
 use remex_engine::Engine;
 use remex_model::quota::Quotas;
-use remex_model::{Limits, Revision};
+use remex_model::{Limits, Message, Revision};
 
 use self::audit::AuditIndex;
 use self::backups::StoredBackups;
@@ -143,7 +143,8 @@ impl Tables {
         let prefixes = tables.prefix_limits();
         filter.raise(&tables.meta, prefixes, tables.audit, &tables.forgotten.current);
         engine.set_drop_filter(Box::new(move |row, value| filter.drops(row, value)));
-        tables.settings.folders.complete(&tables.meta);
+        let age_ms = tables.timeline().retention().history_age_ms;
+        tables.settings.folders.resume(&mut tables.meta, age_ms);
         tables.update_sizes();
         Ok(tables)
     }
@@ -155,7 +156,7 @@ impl Tables {
     }
 
     pub(crate) fn prefix_limits(&self) -> PrefixLimits {
-        self.settings.folders.limits(self.meta.history.oldest())
+        self.settings.folders.limits(&self.meta.history)
     }
 
     pub(crate) fn lock_count_index(&self) -> MutexGuard<'_, CountIndex> {
@@ -219,6 +220,23 @@ impl Tables {
         }
     }
 
+    /// Stores the message of the revision that was just created. Its changes begin at `first_line` of the buffer.
+    pub(crate) fn store_message(
+        &mut self,
+        buffer: &mut Buffer,
+        first_line: usize,
+        message: Message,
+    ) {
+        let bytes = message.as_str().len();
+        // The message stays until all its keys have lost the revision, so it counts for a lasting folder if it has one.
+        let keys = buffer.log[first_line..].iter().map(|line| &line.key);
+        if let Some(key) = keys.max_by_key(|key| self.settings.folders.is_lasting(key)) {
+            self.extend_history(key, bytes);
+        }
+        buffer.bytes += bytes;
+        buffer.messages.insert(self.meta.revision, message);
+    }
+
     /// Removes a lease without keys. If the lease belongs to a client session, the session ends too.
     pub(crate) fn end_lease(&mut self, lease: u64) {
         self.sessions.remove(lease);
@@ -262,6 +280,7 @@ impl Tables {
     pub(crate) fn expire_history(&mut self) {
         let Meta { revision, time_ms, .. } = self.meta;
         let retention = self.timeline().retention();
+        self.settings.folders.protect_lasting(&mut self.meta, retention.history_age_ms);
         self.meta.history.advance(revision, time_ms, &retention);
         self.settings.folders.expire(&mut self.meta, retention.history_bytes_max);
         self.publish_sizes();

@@ -22,7 +22,15 @@ use crate::options::Retention;
 fn limits_of(settings: &ClusterSettings, prefix: &Bytes) -> Option<Retention> {
     let has_limits =
         SettingId::ALL.iter().any(|it| it.is_history() && settings.stored(*it, prefix).is_some());
-    (has_limits && !prefix.is_empty()).then(|| retention_of(settings, prefix, Retention::UNLIMITED))
+    if !has_limits || prefix.is_empty() {
+        return None;
+    }
+    let mut limits = retention_of(settings, prefix, Retention::UNLIMITED);
+    if settings.stored(SettingId::HISTORY_AGE, prefix) == Some(u64::MAX) {
+        // The highest number means that the prefix has no age of its own.
+        limits.history_age_ms -= 1;
+    }
+    Some(limits)
 }
 
 fn retention_of(settings: &ClusterSettings, prefix: &Bytes, unset: Retention) -> Retention {
@@ -101,14 +109,14 @@ impl StoredSettings {
     }
 
     /// Returns the rows that the next flush must write.
-    pub(super) fn take_unwritten(&mut self) -> SettingRows {
+    pub(super) fn take_unwritten(&mut self, store: &History) -> SettingRows {
         let changed = std::mem::take(&mut self.unwritten).into_iter();
         let values = changed.map(|(prefix, setting)| {
             let key = [&[rows::SETTINGS, setting.number()], &prefix[..]].concat();
             (key, self.current.stored(setting, &prefix))
         });
         let values = values.collect();
-        SettingRows { values, prefixes: self.folders.take_unwritten() }
+        SettingRows { values, prefixes: self.folders.take_unwritten(store) }
     }
 }
 

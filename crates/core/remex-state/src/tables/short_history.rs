@@ -64,7 +64,13 @@ impl ShortHistory {
         let displaced = settings.folders.most_displaced(&meta.history).and_then(|folder| {
             Some(Self { folder: folder.prefix.clone(), ..check(folder.history)? })
         });
-        let mut short = displaced.or_else(|| check(&meta.history))?;
+        let lasting = settings.folders.configured().filter(|it| it.is_lasting && it.is_displaced);
+        let mut lasting = lasting.filter_map(|folder| {
+            let limits = Retention { history_age_ms: folder.limits.history_age_ms, ..limits };
+            let short = Self::check(folder.history, tables.history_bytes(), &limits, meta, now_ms)?;
+            Some(Self { folder: folder.prefix.clone(), ..short }).filter(|it| it.age_ms != u64::MAX)
+        });
+        let mut short = displaced.or_else(|| check(&meta.history)).or_else(|| lasting.next())?;
         if short.limit == HistoryLimit::Bytes(space_bytes) {
             short.limit = match space.options.quota_bytes {
                 Some(quota) if space_bytes < space.history_disk_bytes => HistoryLimit::Quota(quota),

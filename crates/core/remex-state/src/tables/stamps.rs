@@ -5,15 +5,21 @@
 //! no client can write. Its record ends with the revision at which it begins, so it is valid at no revision. It expires
 //! with the rest of the history.
 //!
+//! A lasting folder must not keep the stamps of all other keys. So while one exists, the value of a new stamp names the
+//! folders that its revisions have changed, and the stamp expires with the last of them.
+//!
 //! The revisions that such a release has applied have no stamps. The time 0 means "unknown": it marks revisions that were
 //! adopted from another store. Stamps are not part of the state hash.
 
+use std::collections::BTreeMap;
 use std::ops::Bound;
 
+use bytes::Bytes;
 use remex_engine::{Direction, Engine, EngineError, RowSink};
-use remex_model::{Index, Revision, Value};
+use remex_model::{Decoder, Encoder, Index, Revision, Value};
 
 use super::change_log::ChangeLog;
+use super::folders::PrefixLimits;
 use super::meta::Meta;
 use crate::error::Fatal;
 use crate::layers::buffer::{Buffer, ChangeKind, Stamp};
@@ -25,6 +31,11 @@ const SHARED_AGE_MS: u64 = 1000;
 
 /// Size of the row of a stamp, as counted for retention.
 pub(super) const STAMP_ROW_BYTES: usize = 64;
+
+/// A stamp has at most this much of a key after its prefix, and this much of all its keys. With more, it has none,
+/// and expires with the floor.
+const SAMPLE_BYTES_MAX: usize = 48;
+const SAMPLES_BYTES_MAX: usize = 2048;
 
 #[derive(Debug)]
 pub(crate) struct Stamps {
@@ -108,12 +119,21 @@ pub(crate) fn stamp_of(
     layers: &Layers<impl Engine>,
     revision: Revision,
 ) -> Result<Option<Stamp>, Fatal> {
+    Ok(next_stamp(layers, revision)?.filter(|stamp| stamp.first <= revision))
+}
+
+/// Returns the stamp of a revision, or else that of the next revision that has one.
+pub(crate) fn next_stamp(
+    layers: &Layers<impl Engine>,
+    revision: Revision,
+) -> Result<Option<Stamp>, Fatal> {
     let mut stamps = layers.buffers().map(|buffer| &buffer.stamps);
     let found = match stamps.find(|it| it.first().is_some_and(|it| it.first <= revision)) {
         Some(stamps) => stamps.get(stamps.partition_point(|it| it.last < revision)).copied(),
         None => read(layers.engine(), revision, Direction::Forward)?,
     };
-    Ok(found.filter(|stamp| stamp.first <= revision))
+    let mut first_of_buffers = layers.buffers().rev().filter_map(|buffer| buffer.stamps.first());
+    Ok(found.or_else(|| first_of_buffers.find(|stamp| stamp.first > revision).copied()))
 }
 
 /// Returns the time of a revision. Without a stamp, only the record of a put has it.
@@ -165,9 +185,43 @@ fn read(
     }))
 }
 
+/// Encodes the prefix and one key of each folder that the revisions of a stamp have changed. The key keeps the stamp if its
+/// part of the folder later gets a longer history.
+pub(super) fn sample_keys(stamp: &Stamp, buffer: &Buffer, limits: &PrefixLimits) -> Bytes {
+    if !limits.has_lasting {
+        return Bytes::new();
+    }
+    let start = buffer.log.partition_point(|line| line.revision < stamp.first);
+    let lines = buffer.log[start..].iter().take_while(|line| line.revision <= stamp.last);
+    let mut samples = BTreeMap::new();
+    for line in lines {
+        samples.entry(limits.prefix_of(&line.key)).or_insert(&line.key);
+    }
+    let mut encoded = Vec::new();
+    let mut encoder = Encoder::new(&mut encoded);
+    for (prefix, key) in samples {
+        encoder.bytes(prefix);
+        encoder.bytes(&key[..key.len().min(prefix.len() + SAMPLE_BYTES_MAX)]);
+    }
+    if encoded.len() > SAMPLES_BYTES_MAX { Bytes::new() } else { encoded.into() }
+}
+
+/// Returns whether the row of a stamp has [keys](sample_keys), and all their folders have dropped its last revision.
+pub(super) fn has_only_dropped_keys(last: Revision, row: &[u8], limits: &PrefixLimits) -> bool {
+    let keys = row.get(StoredRecord::head_length(row).into()..).unwrap_or_default();
+    let mut keys = Decoder::new(Bytes::copy_from_slice(keys));
+    while keys.bytes("key").is_ok_and(|key| last < limits.oldest_of(&key)) {
+        if keys.peek().is_none() {
+            return true;
+        }
+    }
+    false
+}
+
 /// Writes the row of a stamp. `row` is memory for its value.
 pub(super) fn fill(
     stamp: &Stamp,
+    keys: Bytes,
     row: &mut Vec<u8>,
     sink: &mut dyn RowSink,
 ) -> Result<(), EngineError> {
@@ -178,7 +232,7 @@ pub(super) fn fill(
         lease: 0,
         owner: stamp.user_id,
         time_ms: stamp.time_ms,
-        value: Value::default(),
+        value: Value { bytes: keys, json: false },
     };
     record.encode(row);
     sink.put(&row_key(stamp.last), row)

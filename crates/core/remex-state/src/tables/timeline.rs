@@ -45,8 +45,7 @@ impl Timeline<'_> {
 
     /// Returns the oldest revision at which all keys of a range are readable.
     pub(crate) fn oldest_in(&self, range: &KeyRange) -> Revision {
-        let limited = self.settings.folders.shortest_in(range).map(|it| it.history.oldest());
-        limited.unwrap_or_default().max(self.meta.history.oldest())
+        self.settings.folders.oldest_in(range, &self.meta.history)
     }
 
     /// Returns the revision from which on a key is readable at every revision.
@@ -58,21 +57,14 @@ impl Timeline<'_> {
     pub(crate) fn history_end(&self, range: &KeyRange) -> HistoryEnd {
         let (revision, now_ms) = (self.meta.revision, self.meta.time_ms);
         let mut end = HistoryEnd::default();
-        let limited = self.settings.folders.shortest_in(range);
-        let setting = match limited.filter(|it| it.history.oldest() > self.meta.history.oldest()) {
-            Some(folder) if folder.is_displaced => {
-                end.revision = folder.history.oldest();
-                Some(SettingId::HISTORY_BYTES)
-            }
+        end.revision = self.oldest_in(range);
+        let setting = match self.settings.folders.shortest_in(range, &self.meta.history) {
+            Some(folder) if folder.is_displaced => Some(SettingId::HISTORY_BYTES),
             Some(folder) => {
-                end.revision = folder.history.oldest();
                 end.prefix = Some(Key::new(folder.source.clone()));
                 folder.history.limiting_setting(revision, now_ms, &folder.limits)
             }
-            None => {
-                end.revision = self.meta.history.oldest();
-                self.meta.history.limiting_setting(revision, now_ms, &self.retention())
-            }
+            None => self.meta.history.limiting_setting(revision, now_ms, &self.retention()),
         };
         let configured = self.settings.retention(self.space.retention);
         let lacks_space =

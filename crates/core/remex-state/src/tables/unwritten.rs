@@ -54,7 +54,7 @@ impl Unwritten {
             requests: tables.requests.take_unwritten(),
             leases: tables.leases.take_unwritten(),
             sessions: tables.sessions.take_unwritten(),
-            settings: tables.settings.take_unwritten(),
+            settings: tables.settings.take_unwritten(&tables.meta.history),
             rules: tables.rules.take_unwritten(),
             quotas: tables.usage.to_row(&tables.settings.current.quotas),
             audit: tables.audit,
@@ -76,7 +76,7 @@ impl Unwritten {
             self.forgotten.fill(sink)?;
         }
         self.fill_records(buffer, sink)?;
-        change_log::fill(buffer, self.meta.history.oldest(), sink)?;
+        change_log::fill(buffer, self.meta.history.floor(), sink)?;
         self.requests.fill(sink)?;
         self.leases.fill(sink)?;
         lease_keys::fill(buffer, sink)?;
@@ -96,7 +96,7 @@ impl Unwritten {
         let (mut key, mut value) = (Vec::new(), Vec::new());
         let mut sink = RecordSink::new(sink, self.meta.membership.version());
         // History that has expired while it was in the buffer is not written.
-        let oldest = self.meta.history.oldest();
+        let oldest = self.meta.history.floor();
         let chains: Vec<_> = buffer.chains(..).collect();
         for (name, chain) in prefetched(&chains, |chain| chain.latest.record()) {
             rows::current_key(name, &mut key);
@@ -109,7 +109,8 @@ impl Unwritten {
             }
         }
         for stamp in buffer.stamps.iter().filter(|stamp| stamp.last >= oldest) {
-            stamps::fill(stamp, &mut value, sink.rows)?;
+            let keys = stamps::sample_keys(stamp, buffer, &self.prefix_limits);
+            stamps::fill(stamp, keys, &mut value, sink.rows)?;
         }
         for (name, chain) in prefetched(&chains, |chain| chain.base.as_ref()) {
             let limited = self.prefix_limits.oldest_of(name);

@@ -14,7 +14,7 @@ use crate::listing::put;
 
 const BYTES_MAX: u64 = 100_000;
 
-static KEYS: ExpendableKeys = ExpendableKeys {
+pub(crate) static KEYS: ExpendableKeys = ExpendableKeys {
     default_root: "/app/",
     markers: &["beats/hosts/"],
     groups: &["group/"],

@@ -15,6 +15,7 @@ mod gaps;
 mod generate;
 mod history;
 mod large_leases;
+mod lasting;
 mod listing;
 mod maintenance;
 mod membership;

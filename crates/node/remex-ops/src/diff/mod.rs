@@ -31,8 +31,8 @@ pub use self::keys::{
     ChangeType, ChangedKey, KeyDifference, describe, describe_with, shorten_history,
 };
 pub use self::pair::Pair;
-pub(crate) use self::range::resolve_up_to;
 pub use self::range::{Comparison, ComparisonPage, DifferencePage, compare, page};
+pub(crate) use self::range::{compare_with_old_writes, resolve_up_to};
 use crate::compute::announce_memory;
 use crate::json::Json;
 

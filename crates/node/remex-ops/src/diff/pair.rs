@@ -8,8 +8,8 @@ use remex_model::{
 
 use super::keys::ChangedKey;
 use super::range::{Comparison, ComparisonPage, DifferencePage, describe_page, resolve_up_to};
-use crate::Call;
 use crate::import::entry::quoted;
+use crate::{Call, old_writes};
 
 /// Number of keys in one read.
 const READ_KEYS: usize = 1000;
@@ -67,8 +67,10 @@ impl Pair {
         let now = Moment::Revision(newest.get());
         let from = resolve_up_to(newest, call, &old_range, from.unwrap_or(now)).await?;
         let to = resolve_up_to(newest, call, &new_range, to.unwrap_or(now)).await?;
-        let old = call.list(first_key(&old_range, Some(from)), Consistency::Stale).await?;
-        let new = call.list(first_key(&new_range, Some(to)), Consistency::Stale).await?;
+        let old =
+            old_writes::list(call, first_key(&old_range, Some(from)), Consistency::Stale).await?;
+        let new =
+            old_writes::list(call, first_key(&new_range, Some(to)), Consistency::Stale).await?;
         let detail = match (self.is_prefix, old.items.is_empty(), new.items.is_empty()) {
             (true, true, true) => {
                 format!("no key starts with {} or {}", quoted(&self.old), quoted(&self.new))
@@ -95,11 +97,13 @@ impl Pair {
         let [old_range, new_range] = self.ranges();
         let old_after = comparison.after.clone();
         let new_after = old_after.as_ref().map(|key| self.new_name(key));
-        let old = call.list(page_at(old_range, old_after, comparison.from), consistency).await?;
+        let old =
+            old_writes::list(call, page_at(old_range, old_after, comparison.from), consistency)
+                .await?;
         // After the first read, this node has all earlier writes.
         let call = call.clone().with_follow_up(true);
         let read = page_at(new_range, new_after, comparison.to);
-        let mut new = call.list(read, Consistency::Stale).await?;
+        let mut new = old_writes::list(&call, read, Consistency::Stale).await?;
         for item in &mut new.items {
             item.key = rename(&item.key, &self.new, &self.old);
         }

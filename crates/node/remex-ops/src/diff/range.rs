@@ -14,7 +14,7 @@ use remex_model::{
 use super::keys::{ChangedKey, KeyDifference, describe};
 use crate::Call;
 use crate::deadline::now;
-use crate::history;
+use crate::{history, old_writes};
 
 /// Number of keys or changes in one read.
 const STEP_ITEMS: usize = 1000;
@@ -161,7 +161,8 @@ pub async fn page(
     limit: usize,
     consistency: Consistency,
 ) -> Result<DifferencePage, Error> {
-    describe_page(comparison, compare(call, comparison, limit, consistency).await?).await
+    describe_page(comparison, compare_with_old_writes(call, comparison, limit, consistency).await?)
+        .await
 }
 
 /// Compares the values of a page. If that takes too long, the page ends earlier.
@@ -189,11 +190,19 @@ pub async fn compare(
     limit: usize,
     consistency: Consistency,
 ) -> Result<ComparisonPage, Error> {
-    let (limit, keys) = (limit.max(1), BTreeSet::new());
-    let (call, rest) = (call.clone(), comparison.clone());
-    let mut search = Search { call, consistency, rest, limit, keys, is_complete: false };
-    search.find_keys().await?;
-    search.read_values().await
+    Search::new(call, comparison, limit, consistency).run().await
+}
+
+/// Like [`compare`], but a side can also be the revision of an [old write](old_writes).
+pub(crate) async fn compare_with_old_writes(
+    call: &Call,
+    comparison: &Comparison,
+    limit: usize,
+    consistency: Consistency,
+) -> Result<ComparisonPage, Error> {
+    Search { accepts_old_writes: true, ..Search::new(call, comparison, limit, consistency) }
+        .run()
+        .await
 }
 
 /// The work for one page.
@@ -203,12 +212,33 @@ struct Search {
     /// The part of the range that is not searched yet, unless the search is complete.
     rest: Comparison,
     is_complete: bool,
+    accepts_old_writes: bool,
+    /// The sides that are revisions of old writes. A side that expires during the search is an error instead.
+    derived: BTreeSet<Revision>,
     limit: usize,
     /// The keys that may differ.
     keys: BTreeSet<Key>,
 }
 
 impl Search {
+    fn new(call: &Call, comparison: &Comparison, limit: usize, consistency: Consistency) -> Self {
+        Self {
+            call: call.clone(),
+            consistency,
+            rest: comparison.clone(),
+            is_complete: false,
+            accepts_old_writes: false,
+            derived: BTreeSet::new(),
+            limit: limit.max(1),
+            keys: BTreeSet::new(),
+        }
+    }
+
+    async fn run(mut self) -> Result<ComparisonPage, Error> {
+        self.find_keys().await?;
+        self.read_values().await
+    }
+
     fn needs_keys(&self) -> bool {
         !self.is_complete && self.keys.len() < self.limit
     }
@@ -232,7 +262,13 @@ impl Search {
             let (range, after) = (self.rest.range.clone(), self.rest.after.clone());
             let (limit, options) = (STEP_ITEMS, at(revision));
             let list = List { range, after, limit, keys_only: true, options, ..List::default() };
-            let page = self.call.list(list, self.consistency).await?;
+            let page = match self.call.list(list.clone(), self.consistency).await {
+                Err(error) if error.code == ErrorCode::Compacted && self.accepts_old_writes => {
+                    self.derived.insert(revision);
+                    Box::pin(old_writes::list(&self.call, list, Consistency::Stale)).await?
+                }
+                found => found?,
+            };
             // This node now has all earlier writes, and the state at a revision never changes.
             self.consistency = Consistency::Stale;
             self.call = self.call.clone().with_follow_up(true);
@@ -300,11 +336,17 @@ impl Search {
 
     async fn record(&self, key: &Key, revision: Revision) -> Result<Option<Record>, Error> {
         let options = at(revision);
+        let list = || List { range: KeyRange::single(key), options, ..List::default() };
         match self.call.get(Get { key: key.clone(), options }, self.consistency).await {
             // The key was written before the limit was lowered. The bounds of a range have no limit.
             Err(error) if error.code == ErrorCode::KeyTooLong => {
-                let list = List { range: KeyRange::single(key), options, ..List::default() };
-                let mut page = self.call.list(list, self.consistency).await?;
+                let mut page = self.call.list(list(), self.consistency).await?;
+                Ok(page.items.pop().map(|item| item.record))
+            }
+            Err(error)
+                if error.code == ErrorCode::Compacted && self.derived.contains(&revision) =>
+            {
+                let mut page = old_writes::derive(&self.call, list(), &error).await?.page;
                 Ok(page.items.pop().map(|item| item.record))
             }
             found => Ok(found?.record),

@@ -31,6 +31,7 @@ use crate::Call;
 use crate::diff::{KeyDifference, describe, resolve_up_to};
 use crate::guarded::{ATTEMPTS_MAX, Request};
 use crate::history::retention_hint;
+use crate::old_writes;
 use crate::side_effects::SideEffects;
 
 /// A request to give keys their earlier state.
@@ -279,6 +280,9 @@ async fn prepare(
     plan.authorize(call).await?;
     result.count = plan.changes.len();
     result.warnings = plan.warnings();
+    if let Source::History(to) = source {
+        result.warnings.extend(old_writes::warning(call, range, to).await);
+    }
     result.next = plan.next().or(saved_end);
     // The prefix `app/dev` also selects `app/devices`, which the user may not have meant.
     if let Some(prefix) = revert.selected_prefix() {
@@ -343,7 +347,8 @@ async fn repeated(
 /// [`ErrorCode::KeyNotFound`] if the key did not exist, and the errors of [`Call::get`].
 pub async fn earlier_value(call: &Call, key: &Key, revision: Revision) -> Result<Value, Error> {
     let options = ReadOptions { min_revision: None, at: Some(revision) };
-    let found = call.get(Get { key: key.clone(), options }, Consistency::Linearizable).await?;
+    let found =
+        old_writes::get(call, Get { key: key.clone(), options }, Consistency::Linearizable).await?;
     let Some(record) = found.record else {
         let key = String::from_utf8_lossy(key.as_bytes());
         let detail = format!("the key `{key}` did not exist at revision {revision}");

@@ -71,7 +71,9 @@ impl Source<'_> {
     /// Returns the next keys that differ. `rest` is the part of the comparison that earlier pages have not covered.
     async fn compare(self, call: &Call, rest: &Comparison) -> Result<ComparisonPage, Error> {
         match self {
-            Self::History(_) => diff::compare(call, rest, READ_KEYS, Consistency::Stale).await,
+            Self::History(_) => {
+                diff::compare_with_old_writes(call, rest, READ_KEYS, Consistency::Stale).await
+            }
             Self::Backup(saved) => saved.compare(call, rest).await,
         }
     }

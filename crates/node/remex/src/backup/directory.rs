@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use remex_engine::{PacedFile, PacedReader, Pacer};
 use remex_input::lookup::{self, Need};
+use remex_input::temporary::Listed;
 
 use super::{Storage, parse_name, partial_name};
 use crate::disk::file_ops::{create_durably, if_exists, open_file, remove_file};
@@ -39,6 +40,7 @@ impl Storage for DirectoryStorage {
             create_durably(&self.path)?;
         }
         let partial = self.path.join(partial_name(name));
+        let _listed = Listed::new(&partial);
         let stored = fill(&partial, content, bytes, &self.pacer)
             .and_then(|()| fs::rename(&partial, self.path.join(name)))
             .and_then(|()| File::open(&self.path)?.sync_all());

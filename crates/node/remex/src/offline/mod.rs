@@ -26,6 +26,7 @@ use std::path::Path;
 use remex_engine::{LsmEngine, LsmOptions};
 use remex_input::hint::NodeOption::DataDir;
 use remex_input::lookup::{self, Inaccessible};
+use remex_input::temporary::Listed;
 use remex_log::{FileDisk, HardState, Log, LogError, Position};
 use remex_model::container::{Container, Outline};
 use remex_model::{ClusterId, Index, Membership, NodeId, Revision, Term, padding};
@@ -217,6 +218,8 @@ fn fill_empty_dir<T>(
             tracing::warn!(%path, reason = %error, "cannot delete the incomplete data; delete this directory before the next attempt");
         }
     };
+    let _listed =
+        if existed { Listed::with(data_dir, remove_files) } else { Listed::new(data_dir) };
     let directory = Directory::open(data_dir).inspect_err(|error| {
         // If another process has locked the directory, the files in it belong to that process.
         if matches!(error, OpenError::DataDir { .. }) {

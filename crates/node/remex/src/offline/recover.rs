@@ -5,6 +5,7 @@ use std::fs::{self, File};
 use std::path::Path;
 
 use remex_input::lookup;
+use remex_input::temporary::Listed;
 
 use super::revisions::skip_used_revisions;
 use super::survivor::{Replayed, check_is_node, replay};
@@ -140,6 +141,7 @@ pub(super) fn store_snapshot(directory: &Directory, replayed: Replayed) -> Resul
     let failed = |error: &dyn std::fmt::Display| not_recovered(directory.path(), error);
     let snapshot = directory.path().join(RECOVERY_SNAPSHOT);
     let part = snapshot.with_extension("part");
+    let _listed = Listed::new(&part);
     // An incomplete file would keep the disk full.
     write_snapshot(directory, replayed, &part).inspect_err(|_| drop(remove_file(&part)))?;
     // The snapshot gets its final name last. If a recovery is interrupted, the next one continues with the

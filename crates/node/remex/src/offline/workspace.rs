@@ -9,6 +9,7 @@ use std::sync::Arc;
 use remex_engine::{EngineError, LsmEngine, LsmOptions};
 use remex_input::lookup;
 use remex_input::resource::Exhausted;
+use remex_input::temporary::Listed;
 use remex_model::ClusterId;
 use remex_state::snapshot::SnapshotError;
 
@@ -24,14 +25,16 @@ const PROBE_BYTES: usize = 256 * 1024;
 #[derive(Debug)]
 pub(super) struct Workspace {
     path: PathBuf,
+    _listed: Listed,
 }
 
 impl Workspace {
     /// Creates an empty directory, and deletes an existing one.
     pub(super) fn create(path: PathBuf) -> io::Result<Self> {
         remove_folder(&path)?;
+        let listed = Listed::new(&path);
         DirBuilder::new().mode(0o700).create(&path)?;
-        Ok(Self { path })
+        Ok(Self { path, _listed: listed })
     }
 
     /// Also writes a file, because a full file system may still accept a new directory.

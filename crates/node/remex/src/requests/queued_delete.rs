@@ -35,7 +35,7 @@ impl RequestHandler {
                     reason = error.detail,
                     "cannot queue a large delete; it stops if its client or this node fails"
                 );
-                return self.delete_range(context, range, None).await;
+                return self.delete_range(context, range, None, None).await;
             }
             raised => raised?,
         }

@@ -15,8 +15,8 @@ use bytes::Bytes;
 use remex_command::{Applied, Op, Proposal, Receipt};
 use remex_input::hint::for_http;
 use remex_model::{
-    Consistency, Context, DeleteStep, Effect, Error, ErrorCode, Key, KeyRange, List, ReadOptions,
-    RequestKey, Revision, Write,
+    Consistency, Context, DeleteStep, Effect, Error, ErrorCode, Key, KeyRange, List, Message,
+    ReadOptions, RequestKey, Revision, Write,
 };
 use remex_state::work::{ATOMIC_BYTES_MAX, STEP_BYTES};
 use tokio::sync::SemaphorePermit;
@@ -37,6 +37,7 @@ const KEY_FRAMING_BYTES: usize = 5;
 struct Progress<'d> {
     range: KeyRange,
     request_key: RequestKey,
+    message: Option<Message>,
     step_timeout: Duration,
     /// The revision of the store when the delete began.
     through: Option<Revision>,
@@ -84,6 +85,7 @@ impl RequestHandler {
         context: &Context<'_>,
         range: KeyRange,
         request_key: Option<RequestKey>,
+        message: Option<Message>,
     ) -> Result<Receipt, Error> {
         let request_key = match request_key {
             Some(key) => key,
@@ -93,6 +95,7 @@ impl RequestHandler {
         let mut progress = Progress {
             range,
             request_key,
+            message,
             step_timeout,
             through: None,
             after: None,
@@ -146,8 +149,9 @@ impl RequestHandler {
             let is_last = number == count && !page.more;
             let step = Box::new(DeleteStep { range: progress.range.clone(), through, is_last });
             let writes = keys.into_iter().map(|key| Write::Delete { key }).collect();
-            let proposal =
+            let mut proposal =
                 Proposal::new(Op::DeleteStep { step, writes }, Some(progress.request_key.clone()));
+            proposal.message.clone_from(&progress.message);
             let receipt = self.commit_step(&progress.context(request), proposal, bytes).await?;
             match receipt.applied {
                 Applied::Deleted(count) if !is_last => progress.deleted = count,

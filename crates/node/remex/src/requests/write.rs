@@ -10,9 +10,9 @@
 
 #![warn(clippy::wildcard_enum_match_arm)]
 
-use bytes::Bytes;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use remex_command::{Action, Applied, Declined, Op, Proposal, Receipt, Touch};
 use remex_model::auth::{Identity, Need, Rules};
 use remex_model::{
@@ -135,7 +135,13 @@ impl RequestHandler {
                 Box::pin(self.read_transaction(context, &proposal.op, transaction)).await
             }
             Path::RangeDelete(range) => {
-                Box::pin(self.delete_range(context, range.clone(), proposal.request_key)).await
+                Box::pin(self.delete_range(
+                    context,
+                    range.clone(),
+                    proposal.request_key,
+                    proposal.message,
+                ))
+                .await
             }
             Path::QueuedDelete(range) => Box::pin(self.queue_delete(context, range.clone())).await,
             Path::Revoke { lease } => {
@@ -181,7 +187,7 @@ impl RequestHandler {
     ) -> Result<DryRun, Error> {
         // The state learns the caller only from the origin. A dry run ignores the idempotency key.
         let origin = Some(Box::new(Origin::of(context)));
-        let proposal = Proposal { origin, request_key: None, op };
+        let proposal = Proposal { origin, ..op.into() };
         let path = Path::of(&proposal.op);
         let (identity, _addition) = self.admit_write(context, &proposal, path).await?;
         let replica = self.wait_readable(context, None).await?;

@@ -4,7 +4,7 @@ import { call, get, hasStatus } from '../api.js';
 import { display, fromText, toText, toWire } from '../bytes.js';
 import { showDifference } from '../difference.js';
 import { fill, h, set } from '../dom.js';
-import { ask, field, form, input, select } from '../forms.js';
+import { ask, field, form, input, messageField, select } from '../forms.js';
 import { go } from '../route.js';
 import { session } from '../session.js';
 import { button, loading, notice, toast } from '../ui.js';
@@ -155,6 +155,7 @@ export function editor({ key, item, isNew }) {
   name.oninput = text.oninput = type.oninput = remember;
   validate();
 
+  const why = messageField();
   /** @type {(base: Item | null, revision: number) => Promise<void>} Writes unless the key has changed since the revision. */
   const save = async (base, revision) => {
     const [target, error, isJson] = [isNew ? fromText(name.value) : key, validate(), type.value === 'JSON'];
@@ -170,7 +171,7 @@ export function editor({ key, item, isNew }) {
       announce(target, `Saved ${display(target)} as revision ${written.revision}.`);
     };
     try {
-      finish(await call('PUT', KEY_PATH, { body, headers, query: { name: target, lease: base?.lease } }));
+      finish(await call('PUT', KEY_PATH, { body, headers, query: { name: target, lease: base?.lease, ...why.query() } }));
     } catch (reason) {
       if (!hasStatus(reason, 412)) throw reason;
       const theirs = await readKey(target);
@@ -198,7 +199,7 @@ export function editor({ key, item, isNew }) {
       conflict,
       !hasCrlf && stored.includes('\r') && notice('warn', 'This value has mixed line ends. Saving changes all of them to line feeds.'),
       h('div', { class: 'inline' }, isNew && field('Key', name), field('Type', type)),
-      field('Value', text), validation,
+      field('Value', text), validation, why.field,
     ],
     label: 'Save',
     others: [overwrite, button('Cancel', discard)],

@@ -75,6 +75,7 @@ function timeline(subject, opensNewest, signal) {
       const { revision } = change;
       if (revision !== last.revision) {
         const [keys, isNewest] = [h('span', { class: 'subjects' }), last.revision === 0];
+        append(keys, change.message && h('span', { class: 'reason' }, change.message));
         const entry = expandable([keys, showOrigin(change, change.user)], () => showRevision(subject, revision, isNewest, signal));
         entry.open = isNewest && opensNewest;
         last = { revision, total: 0, entry, keys, others: h('span', { class: 'muted' }) };

@@ -4,7 +4,7 @@ import { call, get } from '../api.js';
 import { display, encode, toText } from '../bytes.js';
 import { fill, h } from '../dom.js';
 import { time } from '../format.js';
-import { ask } from '../forms.js';
+import { ask, messageField } from '../forms.js';
 import { link } from '../route.js';
 import { may } from '../session.js';
 import { button, card, copy, empty, loading, notice, saveFile, toast, withSecrets } from '../ui.js';
@@ -35,12 +35,13 @@ export function breadcrumbs(path) {
  * @returns {void}
  */
 function askToDelete(key, item) {
+  const why = messageField();
   ask('Delete this key?', {
-    body: [h('p', { class: 'key' }, display(key)), h('p', { class: 'muted' }, 'You can restore it from its history, as long as that is kept.')],
+    body: [h('p', { class: 'key' }, display(key)), h('p', { class: 'muted' }, 'You can restore it from its history, as long as that is kept.'), why.field],
     label: 'Delete',
     tone: 'danger',
     async action() {
-      await call('DELETE', KEY_PATH, { query: { name: key }, headers: { 'If-Match': `"${item.revision}"` } });
+      await call('DELETE', KEY_PATH, { query: { name: key, ...why.query() }, headers: { 'If-Match': `"${item.revision}"` } });
       announce(key, `Deleted ${display(key)}.`);
     },
   });

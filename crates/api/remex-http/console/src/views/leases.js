@@ -4,7 +4,7 @@ import { call, get, hasStatus } from '../api.js';
 import { display, fromText, fromWire, toText } from '../bytes.js';
 import { append, fill, h } from '../dom.js';
 import { accountName, count, duration } from '../format.js';
-import { ask, field, form, input } from '../forms.js';
+import { ask, field, form, input, messageField } from '../forms.js';
 import { go, link, redraw } from '../route.js';
 import { badge, button, card, empty, heading, loading, pager, row, table, toast } from '../ui.js';
 import { preview } from '../value.js';
@@ -57,12 +57,13 @@ function remaining({ remaining_ms: left, ttl_ms: ttl }) {
  * @returns {HTMLElement}
  */
 function revokeButton({ id, keys = [], next }) {
+  const why = messageField();
   return button('Revoke', () => ask(`Revoke the lease ${id}?`, {
-    body: [h('p', {}, `This deletes its ${next ? 'more than ' : ''}${count(keys.length, 'key')} at once, and releases its locks. Its client may not have stopped yet.`)],
+    body: [h('p', {}, `This deletes its ${next ? 'more than ' : ''}${count(keys.length, 'key')} at once, and releases its locks. Its client may not have stopped yet.`), why.field],
     label: 'Revoke',
     tone: 'danger',
     async action() {
-      await call('DELETE', `/v1/leases/${id}`);
+      await call('DELETE', `/v1/leases/${id}`, { query: why.query() });
       toast('Revoked the lease.');
       go('leases');
     },

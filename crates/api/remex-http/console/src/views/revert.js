@@ -6,7 +6,7 @@ import { forThisNode } from '../cluster.js';
 import { showDifference } from '../difference.js';
 import { h } from '../dom.js';
 import { clip, count, quote } from '../format.js';
-import { ask, inform } from '../forms.js';
+import { ask, inform, messageField } from '../forms.js';
 import { go, link } from '../route.js';
 import { may } from '../session.js';
 import { button, command, notice, prose, scrolling, sentence, toast } from '../ui.js';
@@ -50,6 +50,7 @@ async function previewRevert(subject, { revision: to, name, reason }) {
   const warnings = plan.warnings.map((it) => notice('warn', prose(sentence(it))));
   if (plan.count === 0 && warnings.length > 0) return void inform(title, h('p', {}, 'A revert cannot restore this state.'), ...warnings);
   if (plan.count === 0) return void inform(title, h('p', {}, 'Nothing would change, because the values are those of this revision.'));
+  const why = messageField();
   ask(`${title}?`, {
     body: [
       h('p', {}, `This changes ${count(plan.count, 'key')} in one new revision. The history stays, so you can undo the revert.`),
@@ -59,11 +60,12 @@ async function previewRevert(subject, { revision: to, name, reason }) {
         h('a', { href: link('kubernetes') }, 'Kubernetes'), ': it also restores what they need, and leaves other objects alone.'),
       scrolling('Changes', plan.changes.map((it) => showDifference(it, plan.revision))),
       plan.changes.length < plan.count && h('p', { class: 'muted' }, `Only the first ${count(plan.changes.length, 'key')} are shown.`),
+      why.field,
     ],
     label: `Revert ${count(plan.count, 'key')}`,
     tone: 'danger',
     async action() {
-      const done = /** @type {Reverted} */ (await call('POST', '/v1/revert', { json: { ...target, if_revision: plan.revision } }));
+      const done = /** @type {Reverted} */ (await call('POST', '/v1/revert', { query: why.query(), json: { ...target, if_revision: plan.revision } }));
       toast(`Reverted ${count(done.count, 'key')} as revision ${done.revision}.`);
       go('history', subject);
     },

@@ -91,7 +91,7 @@ export function settings(main, _params, signal) {
         actions(it, '', values[it.name]),
       ]))),
       card('For prefixes', forPrefixes.length > 0 ? table(['Prefix', 'Setting', 'Value', ''], forPrefixes)
-        : empty('No prefix has its own settings', 'A prefix can have a shorter history, or its own audit records.'),
+        : empty('No prefix has its own settings', 'A prefix can have a longer or shorter history, or its own audit records.'),
       may('admin', { prefix: '' }) && addForPrefix(definitions)),
     ];
   }));

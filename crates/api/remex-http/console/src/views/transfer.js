@@ -5,7 +5,7 @@ import { display, fromText, fromWire, toText, toWire } from '../bytes.js';
 import { showDifference } from '../difference.js';
 import { h } from '../dom.js';
 import { count } from '../format.js';
-import { ask, field, input, select } from '../forms.js';
+import { ask, field, input, messageField, select } from '../forms.js';
 import { go } from '../route.js';
 import { may, permitted } from '../session.js';
 import { badge, button, notice, prose, scrolling, sentence, table, toast } from '../ui.js';
@@ -46,6 +46,7 @@ async function previewTransfer(subject, target, isMove) {
   const replaced = plan.keys.filter((it) => it.replaces && !it.equal).length;
   const showKey = (/** @type {WireKey} */ key) => h('span', { class: 'key' }, display(fromWire(key)));
   const label = `${verb} ${count(plan.count, 'key')}`;
+  const why = messageField();
   ask(`${label}?`, {
     body: [
       h('p', {}, `One revision writes the new keys${isMove ? ' and deletes the old ones' : ''}. The history stays under the old names.`),
@@ -56,11 +57,12 @@ async function previewTransfer(subject, target, isMove) {
         [showKey(from), [showKey(to), ' ', replaces && (equal ? badge('equal', 'good') : badge('exists', 'warn'))]]))),
       replaced > 0 && scrolling('Changes', plan.changes.filter((it) => it.change === 'changed').map((it) => showDifference(it, plan.revision))),
       replaced > 0 && plan.truncated && h('p', { class: 'muted' }, 'Only the first changes are shown.'),
+      why.field,
     ],
     label,
     tone: replaced > 0 ? 'danger' : 'primary',
     async action() {
-      const done = /** @type {Transferred} */ (await call('POST', path, { json: { ...request, if_revision: plan.revision } }));
+      const done = /** @type {Transferred} */ (await call('POST', path, { query: why.query(), json: { ...request, if_revision: plan.revision } }));
       toast(`${past} ${count(done.count, 'key')} as revision ${done.revision}.`);
       dispatchEvent(new Event('reread'));
       go('keys', request.prefix ? { prefix: target } : { key: target });

@@ -5,7 +5,7 @@ import { display, toText } from '../bytes.js';
 import { showObjectLines, TONES } from '../difference.js';
 import { append, fill, h } from '../dom.js';
 import { clip, count } from '../format.js';
-import { ask, dialog, field, inform, input } from '../forms.js';
+import { ask, dialog, field, inform, input, messageField } from '../forms.js';
 import { redraw } from '../route.js';
 import { permitted } from '../session.js';
 import { badge, button, notice, pager, problem, prose, scrolling, sentence } from '../ui.js';
@@ -147,15 +147,16 @@ async function previewUndo(selection, target, state) {
   const warnings = plan.warnings.length > 0 && notice('warn', plan.warnings.map((it) => h('p', {}, prose(sentence(it)))));
   if (plan.count === 0) return void inform(title, h('p', {}, plan.left_out.length > 0 ? 'Nothing can be undone.' : 'Nothing would change.'), warnings);
   const progress = h('div');
+  const why = messageField();
   ask(`${title}?`, {
-    body: [scrolling('Changes', warnings, await listObjects(plan)), progress],
+    body: [scrolling('Changes', warnings, await listObjects(plan)), why.field, progress],
     label: `Undo ${count(plan.count, 'object')}`,
     tone: 'danger',
     async action() {
       fill(progress, h('p', { class: 'muted', role: 'status' }, `Writing ${count(plan.count, 'object')}…`));
       // An age would name a later revision by now.
       const json = { ...request, to: target.entry ? undefined : plan.to, if_revision: plan.revision, if_digest: plan.digest };
-      const done = await call('POST', '/v1/kube/undo', { json }).finally(() => fill(progress));
+      const done = await call('POST', '/v1/kube/undo', { query: why.query(), json }).finally(() => fill(progress));
       showResult(selection, plan, done, () => call('POST', '/v1/kube/undo', { json: { ...json, check: true } }));
       redraw();
     },

@@ -28,7 +28,7 @@ pub(super) fn change(stored: &ClusterSettings, change: &SettingChange) -> Vec<St
 }
 
 /// Returns the value for the keys of a prefix. The longest enclosing prefix decides. It decides for all history settings
-/// together, and can only shorten the history.
+/// together, except that a longer age than that of the store also applies within.
 fn effective_value(settings: &ClusterSettings, setting: SettingId, prefix: &[u8]) -> u64 {
     let decides = |it: SettingId| it == setting || (it.is_history() && setting.is_history());
     let enclosing =
@@ -36,6 +36,12 @@ fn effective_value(settings: &ClusterSettings, setting: SettingId, prefix: &[u8]
     let longest = enclosing.map(|(outer, ..)| outer).max_by_key(|outer| outer.len());
     let of_all_keys = settings.value(setting);
     let value = longest.and_then(|outer| settings.stored(setting, outer)).unwrap_or(of_all_keys);
+    if setting == SettingId::HISTORY_AGE {
+        let ages =
+            settings.all().filter(|(outer, it, _)| prefix.starts_with(outer) && *it == setting);
+        let nearest = ages.max_by_key(|(outer, ..)| outer.len()).map_or(value, |(.., age)| age);
+        return value.max(nearest);
+    }
     if setting.is_history() { value.min(of_all_keys) } else { value }
 }
 
@@ -86,7 +92,7 @@ mod tests {
             change(&stored, &SettingChange::new(setting, prefix.into(), value)).pop().unwrap()
         };
         assert!(last_line(age, "a/b/", None).ends_with("beyond 1m permanently"));
-        assert!(last_line(age, "c/", None).ends_with("from 10m to 10m"));
+        assert!(last_line(age, "c/", None).ends_with("beyond 10m permanently"));
         assert!(last_line(SettingId::AUDIT_KEYS, "a/b/", Some(0)).ends_with("from on to off"));
     }
 }

@@ -3,7 +3,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use remex_input::hint::for_http;
-use remex_model::{Error, ErrorCode, HistoryEnd, Key, Moment, PastChange, Revision};
+use remex_model::{Error, ErrorCode, HistoryEnd, Key, Message, Moment, PastChange, Revision};
 use remex_ops::diff::{Detail, Digest, KeyDifference, PathChange};
 use remex_ops::history::Advice;
 use remex_ops::json::ShownBytes;
@@ -40,6 +40,9 @@ pub(crate) struct ChangeBody<'a> {
     revision: u64,
     time: Option<String>,
     user: Option<&'a str>,
+    /// The reason that the client has given for the change.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    message: Option<&'a str>,
     #[serde(flatten)]
     value: Option<ValueFields<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -69,6 +72,7 @@ impl<'a> ChangeBody<'a> {
             revision: change.revision.get(),
             time: change.time_ms.and_then(time_text),
             user: change.user.as_deref(),
+            message: change.message.as_ref().map(Message::as_str),
             value: record.filter(|_| !keys_only).map(|record| (&record.value).into()),
             create_revision: record.map(|record| record.create_revision.get()),
             version: record.map(|record| record.version),

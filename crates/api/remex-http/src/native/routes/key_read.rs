@@ -6,7 +6,7 @@ use http::request::Parts;
 use http::{HeaderValue, StatusCode};
 use remex_model::{Consistency, Error, ErrorCode, Get, Key, Moment, Revision};
 use remex_ops::json::Pointer;
-use remex_ops::{Call, within};
+use remex_ops::{Call, old_writes, within};
 
 use crate::conventions::Problem;
 use crate::native::history::request;
@@ -41,7 +41,11 @@ impl KeyRead {
     pub(super) async fn respond(&self, call: &Call) -> HandlerResult {
         let get = request::get_as_of(call, self.get.clone(), self.at, self.consistency).await?;
         let (key, options) = (&self.get.key, get.options);
-        let found = call.get(get, self.consistency).await?;
+        let found = match self.at {
+            // The box keeps the future of an ordinary read small.
+            Some(_) => Box::pin(old_writes::get(call, get, self.consistency)).await?,
+            None => call.get(get, self.consistency).await?,
+        };
         let Some(mut record) = found.record else {
             return Err(missing(key, options.at).store_revision(found.revision));
         };

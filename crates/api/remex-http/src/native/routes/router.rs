@@ -10,6 +10,7 @@ use http::{Method, Uri};
 
 use super::row::Row;
 use super::table::ROUTES;
+use crate::native::message;
 use crate::native::response::{HandlerResult, other_method, unknown_path};
 use crate::native::state::{NativeState, Shared};
 
@@ -56,6 +57,7 @@ async fn respond(row: &'static Row, State(state): Shared, mut request: Request) 
     let Some(operation) = row.operation(request.method()) else {
         return other_method(request.method(), &row.allow());
     };
+    message::move_to_call(&mut request)?;
     request.extensions_mut().insert(row.path);
     request.extensions_mut().insert(operation.payload);
     Ok((operation.handler)(request, state).await)

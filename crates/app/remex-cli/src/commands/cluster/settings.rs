@@ -87,14 +87,15 @@ The cluster stores the limits of its leader, usually when it is created. After t
 options such as --max-value-bytes.
 
 {}
-With --prefix, a history setting applies to the keys with this prefix. It can only make their
-history shorter than the history of the store.
+With --prefix, a history setting applies to the keys with this prefix. Their history-age can be
+longer than that of the store, whose history-bytes still applies.
 
 Output formats: table (default on a terminal), json.
 
 Examples:
   remex settings
   remex settings max-value-bytes 1MiB
+  remex settings history-age 90d --prefix app/
   remex settings history-age 1h --prefix log/
   remex settings history-age --prefix log/ --unset",
         help_of_settings()

@@ -26,6 +26,7 @@ const SUMMARY_CHARS_MAX: usize = 120;
 #[command(after_help = "\
 Lists puts, deletes and expiries, newest first, in local time. A terminal shows the last 100 changes,
 unless --limit is given. If earlier changes are no longer stored, a note names the setting that keeps more.
+A change that was made with -m also shows its message.
 
 WHEN is a revision such as 41, an age such as 10m, or a time such as 14:05, yesterday or 2026-12-24T18:00.
 
@@ -154,9 +155,15 @@ fn print_rows(
         let has_notes = change.diff.as_ref().is_some_and(|diff| !diff.notes.is_empty());
         let chars_max = if has_notes { usize::MAX } else { SUMMARY_CHARS_MAX };
         row.push(output::on_a_line(&summary, chars_max));
+        row.extend(change.message.as_deref().map(|text| output::on_a_line(text, usize::MAX)));
         rows.push(row);
     }
     if rows.len() >= PAGE_CHANGES || (is_last && !rows.is_empty()) {
+        // Without any message, the table has no column for them.
+        if rows.iter().any(|row| row.len() > heading.len()) {
+            heading.push("MESSAGE");
+            rows.iter_mut().for_each(|row| row.resize(heading.len(), String::new()));
+        }
         output::write(output::table(&heading, std::mem::take(rows)).as_bytes())?;
     }
     Ok(())
@@ -172,6 +179,7 @@ fn print_patches(
         parts.extend(change.time.as_deref().map(report::local_time));
         parts.extend(change.user.as_deref().map(output::account_name));
         parts.extend((change.kind == ChangeKind::Expire).then(|| "lease expired".to_owned()));
+        parts.extend(change.message.as_deref().map(|text| output::on_a_line(text, usize::MAX)));
         let title = parts.join("  ");
         if last_title.as_ref() != Some(&title) {
             printer.title(last_title.insert(title));

@@ -19,8 +19,8 @@ use std::ops::Deref;
 use bytes::Bytes;
 use remex_engine::Engine;
 use remex_model::{
-    HistoryEnd, HistoryPage, HistoryPosition, Key, KeyRange, PastChange, ReadHistory, Record,
-    Revision,
+    ClusterVersion, HistoryEnd, HistoryPage, HistoryPosition, Key, KeyRange, Message, PastChange,
+    ReadHistory, Record, Revision,
 };
 
 use self::by_key::KeySearch;
@@ -142,6 +142,7 @@ struct ChangeReader {
     read_bytes: usize,
     users: BTreeMap<u64, Option<String>>,
     expiries: BTreeMap<Revision, bool>,
+    messages: BTreeMap<Revision, Option<Message>>,
 }
 
 impl ChangeReader {
@@ -185,7 +186,27 @@ impl ChangeReader {
                 }
             };
         }
+        // The row of an earlier revision may still exist, but only until the next compaction.
+        if revision >= oldest {
+            change.message = self.read_message(state, revision)?;
+        }
         Ok(Some(change))
+    }
+
+    fn read_message(
+        &mut self,
+        state: &State<impl Engine>,
+        revision: Revision,
+    ) -> Result<Option<Message>, Fatal> {
+        if state.tables.meta.membership.version() < ClusterVersion::MESSAGES {
+            return Ok(None);
+        }
+        let message = match self.messages.entry(revision) {
+            Entry::Occupied(entry) => entry.into_mut(),
+            Entry::Vacant(entry) => entry.insert(ChangeLog(&state.layers).message_of(revision)?),
+        };
+        self.read_bytes += message.as_ref().map_or(0, |message| message.as_str().len());
+        Ok(message.clone())
     }
 
     fn read_record(
@@ -216,5 +237,5 @@ fn end_of_changes(
         (end.revision, end.setting, end.prefix, end.is_forgotten) = (until, None, None, true);
     }
     let is_reached = end.revision > Revision(1) && request.from <= Some(end.revision);
-    is_reached.then(|| with_time(state, end)).transpose()
+    is_reached.then(|| with_time(state, &request.range, end)).transpose()
 }

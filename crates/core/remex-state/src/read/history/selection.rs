@@ -25,7 +25,7 @@ pub(super) struct Selection {
     pub(super) start: HistoryPosition,
     /// The oldest requested revision.
     pub(super) from: Revision,
-    /// The oldest readable revision of the store.
+    /// The oldest readable revision of the store, or of a lasting folder in the range.
     pub(super) oldest: Revision,
     prefixes: PrefixLimits,
     forgotten: Arc<Forgotten>,
@@ -54,7 +54,11 @@ impl Selection {
             range: request.range.clone(),
             start,
             from: request.from.unwrap_or_default(),
-            oldest: state.oldest_revision(),
+            oldest: state
+                .tables
+                .settings
+                .folders
+                .floor_in(&request.range, &state.tables.meta.history),
             prefixes: state.tables.prefix_limits(),
             forgotten: Arc::clone(forgotten),
             limit: request.limit.clamp(1, LIMIT_MAX),

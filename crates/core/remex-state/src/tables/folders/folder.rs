@@ -16,6 +16,10 @@ pub(super) struct Folder {
     pub(super) limits: Option<Retention>,
     /// For a folder without settings, the position of the longest prefix that has some. The folder is its *member*.
     pub(super) owner: Option<usize>,
+    /// Whether the age in `limits` makes the folder [last](super::lasting).
+    pub(super) is_keeper: bool,
+    /// For a lasting folder, the position of the folder whose age applies.
+    pub(super) keeper: Option<usize>,
     /// The size of the readable history of the members.
     pub(super) member_bytes: u64,
     /// No later revision has changed a key of the folder.
@@ -25,6 +29,11 @@ pub(super) struct Folder {
 impl Folder {
     pub(super) fn bytes(&self) -> u64 {
         self.history.sizes().0
+    }
+
+    /// Returns the setting `history-age` of exactly this prefix.
+    pub(super) fn age_ms(&self) -> Option<u64> {
+        Some(self.limits?.history_age_ms).filter(|age_ms| *age_ms != u64::MAX)
     }
 
     /// Returns the size limit of the folder if its members make it exceed that.

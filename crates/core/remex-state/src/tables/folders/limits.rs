@@ -10,6 +10,8 @@ pub(crate) struct PrefixLimits {
     oldest: PrefixMap<Revision>,
     /// Only the rows of `changes` before this revision can expire with the folders of their keys.
     pub(crate) drops_changes_before: Revision,
+    /// Whether some folder outlasts the store. Then all folders are listed.
+    pub(crate) has_lasting: bool,
 }
 
 impl PrefixLimits {
@@ -20,6 +22,11 @@ impl PrefixLimits {
     /// Returns whether all keys have the history of the store.
     pub(crate) fn is_empty(&self) -> bool {
         self.oldest.entries.is_empty()
+    }
+
+    /// Returns the prefix of the folder of a key.
+    pub(crate) fn prefix_of(&self, key: &[u8]) -> &[u8] {
+        self.oldest.find(key).map_or(&[], |position| &self.oldest.entries[position].prefix)
     }
 
     /// Returns the oldest readable revision of a key, or 0 if only the store limits it.

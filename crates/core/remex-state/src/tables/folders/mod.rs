@@ -1,17 +1,18 @@
 //! [`Folders`]: the prefixes that have a history of their own, and share the size limit of the store (decision 020).
 //!
 //! The folders are the prefixes with history settings, the resources below each [root](roots), and the rest. A key belongs
-//! to its longest prefix, and never has a longer history than the store. Its oldest readable revision never falls, because
-//! a new folder begins with that of the folder around it.
+//! to its longest prefix, and has a longer history than the store only in a [`lasting`] folder. Its oldest readable revision
+//! never falls, because a new folder begins with that of the folder around it.
 //!
 //! The history is *shared* while the empty prefix has a folder. Then a change counts only for its folder, and the store
-//! counts what remains of dropped changes. Only a node with [`ExpendableKeys`] begins to share. Until then, each change
-//! also counts for the store.
+//! counts what remains of dropped changes. Only a node with [`ExpendableKeys`] or a lasting folder begins to share. Until
+//! then, each change also counts for the store.
 //!
 //! A write visits its own folder, and a log entry those with settings. Only a *sweep* visits all: once per second, and
 //! when a limit is exceeded.
 
 mod folder;
+mod lasting;
 mod limits;
 mod prefix_map;
 mod roots;
@@ -42,6 +43,9 @@ pub(crate) struct Folders {
     /// Whether a root still lacks its folders.
     has_new_root: bool,
     is_shared: bool,
+    has_lasting: bool,
+    /// The age limit of the store, with which those of the folders were compared.
+    store_age_ms: u64,
     /// The positions of the folders that have settings, or had them.
     configured: Vec<usize>,
     /// The positions of the folders that the current log entry has changed.
@@ -51,7 +55,7 @@ pub(crate) struct Folders {
     /// The size of the shared history that was added or dropped since the store was opened.
     turnover_bytes: u64,
     /// The last revision that has changed a folder with the whole history of the store.
-    last_lasting: Revision,
+    last_unshortened: Revision,
     /// The second, by the times in the log, of the last removal of unneeded folders.
     tidied_second: Option<u64>,
     /// The prefixes that have lost their folders since the last flush.
@@ -82,14 +86,16 @@ impl Folders {
     }
 
     /// Adds the folders that sharing needs: the rest, and those of the roots. A store without any folder needs none.
-    pub(super) fn complete(&mut self, meta: &Meta) {
+    fn complete(&mut self, meta: &Meta) {
         for root in self.roots.prefixes.clone() {
             self.add(&root, meta);
             for prefix in self.roots.expendable_below(&root) {
                 self.add(&prefix, meta);
             }
         }
-        if !self.is_shared && self.roots.keys.is_some() && !self.map.entries.is_empty() {
+        self.choose_keepers(&meta.history);
+        let may_share = self.roots.keys.is_some() || self.has_lasting;
+        if !self.is_shared && may_share && !self.map.entries.is_empty() {
             // The store has counted these changes too.
             for entry in &mut self.map.entries {
                 if !matches!(entry.value.kind, Kind::Expendable(_)) {
@@ -152,6 +158,7 @@ impl Folders {
                 let outer = &self.map[parent];
                 if outer.limits.is_some() { Some(parent) } else { outer.owner }
             });
+            self.map[position].keeper = self.find_keeper(position);
             let folder = &mut self.map[position];
             folder.owner = owner.filter(|_| self.is_shared && folder.limits.is_none());
             if folder.limits.is_some() || folder.kind == Kind::Configured {
@@ -180,7 +187,7 @@ impl Folders {
             return;
         }
         if folder.history.oldest() <= meta.history.oldest() {
-            self.last_lasting = meta.revision;
+            self.last_unshortened = meta.revision;
         }
         if let Some(owner) = folder.owner {
             self.map[owner].member_bytes =
@@ -204,6 +211,7 @@ impl Folders {
         // come before its version is raised.
         if self.has_new_root && meta.membership.version() >= ClusterVersion::LEASES {
             self.has_new_root = false;
+            self.follow(&meta.history);
             self.complete(meta);
             return true;
         }
@@ -261,6 +269,9 @@ impl Folders {
         }
         if is_due {
             self.tidied_second = second;
+            if self.has_lasting && self.choose_keepers(&meta.history) {
+                self.link();
+            }
             self.forget_idle_roots(&meta.history);
             self.remove_unneeded(&meta.history);
         }
@@ -311,7 +322,7 @@ impl Folders {
         // An owner comes before its members.
         for position in 0..self.map.entries.len() {
             let owner = self.map[position].owner;
-            let oldest = owner.map_or(store, |owner| &self.map[owner].history).oldest();
+            let oldest = self.oldest_at(position, store);
             let folder = &mut self.map[position];
             folder.follow(oldest);
             folder.member_bytes = 0;
@@ -369,7 +380,8 @@ impl Folders {
     }
 
     fn is_needed(&self, position: usize, store: &History) -> bool {
-        let is_shortened = |position: usize| self.map[position].history.oldest() > store.oldest();
+        let is_shortened =
+            |position: usize| self.map[position].history.oldest() > self.bound_at(position, store);
         let folder = &self.map[position];
         // Without its folder, the dropped revisions of a prefix would look readable.
         if folder.limits.is_some() || is_shortened(position) {
@@ -387,13 +399,17 @@ impl Folders {
     }
 
     /// Returns the rows that the next flush must write. `None` deletes a row.
-    pub(super) fn take_unwritten(&mut self) -> BTreeMap<Bytes, Option<History>> {
+    pub(super) fn take_unwritten(&mut self, store: &History) -> BTreeMap<Bytes, Option<History>> {
         let removed = std::mem::take(&mut self.removed);
         let mut rows: BTreeMap<_, _> = removed.into_iter().map(|prefix| (prefix, None)).collect();
         for (position, entry) in self.map.entries.iter().enumerate() {
             let mut history = entry.value.history.clone();
             // Earlier releases know no owners, so each row must have the limit of its keys.
-            history.drop_before(self.oldest_at(position));
+            history.drop_before(self.map[self.limiting(position)].history.oldest());
+            if self.has_lasting {
+                // The row of the store has only the floor.
+                history.drop_before(self.bound_at(position, store));
+            }
             rows.insert(entry.prefix.clone(), Some(history));
         }
         rows

@@ -18,6 +18,7 @@ pub(crate) struct FolderView<'a> {
     pub(crate) limits: Retention,
     /// Whether the size limit of the store has ended the history.
     pub(crate) is_displaced: bool,
+    pub(crate) is_lasting: bool,
     outer: Option<&'a History>,
     member_bytes: u64,
 }
@@ -49,27 +50,45 @@ impl Folders {
             source: &source.prefix,
             limits: source.value.limits.unwrap_or(Retention::UNLIMITED),
             is_displaced: entry.value.is_displaced(),
+            is_lasting: entry.value.keeper.is_some(),
             outer: entry.parent.filter(|_| self.is_shared).map(|it| &self.map[it].history),
             member_bytes: entry.value.member_bytes,
         }
     }
 
-    /// Returns the owner if its history ends that of a folder. A member itself follows only with the next sweep.
-    fn limiting(&self, position: usize) -> usize {
+    /// Returns the keeper or the owner if its history ends that of a folder. A member itself follows only with the next sweep.
+    pub(super) fn limiting(&self, position: usize) -> usize {
         let folder = &self.map[position];
-        let is_limiting =
-            |owner: &usize| self.map[*owner].history.oldest() >= folder.history.oldest();
-        folder.owner.filter(is_limiting).unwrap_or(position)
+        // Of equal candidates, the last one wins.
+        let candidates = [position].into_iter().chain(folder.owner).chain(folder.keeper);
+        candidates.max_by_key(|it| self.map[*it].history.oldest()).unwrap_or(position)
     }
 
-    pub(super) fn oldest_at(&self, position: usize) -> Revision {
-        self.map[self.limiting(position)].history.oldest()
+    pub(super) fn oldest_at(&self, position: usize, store: &History) -> Revision {
+        self.map[self.limiting(position)].history.oldest().max(self.bound_at(position, store))
     }
 
-    /// Returns the folder that limits the history of a range most.
-    pub(crate) fn shortest_in(&self, range: &KeyRange) -> Option<FolderView<'_>> {
-        let shortest = self.map.overlapping(range).max_by_key(|it| self.oldest_at(*it))?;
-        Some(self.view(self.limiting(shortest)))
+    /// Returns the oldest revision at which all keys of a range are readable.
+    pub(crate) fn oldest_in(&self, range: &KeyRange, store: &History) -> Revision {
+        let ends = self.map.overlapping(range).map(|position| self.oldest_at(position, store));
+        ends.max().unwrap_or(store.oldest())
+    }
+
+    /// Returns the oldest revision of the store, or of a lasting folder in a range if that is earlier.
+    pub(crate) fn floor_in(&self, range: &KeyRange, store: &History) -> Revision {
+        let ends = self.map.overlapping(range).map(|position| self.oldest_at(position, store));
+        ends.fold(store.oldest(), Ord::min)
+    }
+
+    /// Returns the folder that limits the history of a range most, unless the store limits it.
+    pub(crate) fn shortest_in(&self, range: &KeyRange, store: &History) -> Option<FolderView<'_>> {
+        let shortest = self.map.overlapping(range).max_by_key(|it| self.oldest_at(*it, store))?;
+        let folder = self.view(self.limiting(shortest));
+        let is_limiting = match folder.is_lasting {
+            true => folder.history.oldest() >= store.floor(),
+            false => folder.history.oldest() > store.oldest(),
+        };
+        is_limiting.then_some(folder)
     }
 
     /// Returns the folder that has lost most to the size limit of the store. For expendable folders, that is normal.
@@ -86,14 +105,15 @@ impl Folders {
         self.configured.iter().map(|position| self.view(*position))
     }
 
-    /// Returns the limits that apply in addition to the oldest revision of the store.
-    pub(crate) fn limits(&self, store: Revision) -> PrefixLimits {
-        let oldest_at = |position| self.oldest_at(position).max(store);
+    /// Returns the limits that apply in addition to the floor of the store.
+    pub(crate) fn limits(&self, store: &History) -> PrefixLimits {
+        let oldest_at = |position| self.oldest_at(position, store);
         let mut limits = PrefixLimits::default();
+        limits.has_lasting = self.has_lasting;
         for (position, entry) in self.map.entries.iter().enumerate() {
             let oldest = oldest_at(position);
             // Flushes and compactions look up every row, and most folders make no difference for them.
-            if oldest == entry.parent.map_or(store, oldest_at) {
+            if !self.has_lasting && oldest == entry.parent.map_or(store.floor(), oldest_at) {
                 continue;
             }
             limits.insert(entry.prefix.clone(), oldest);
@@ -106,7 +126,7 @@ impl Folders {
 
     /// Returns whether the newest revision has changed only folders with a shorter history than the store.
     pub(crate) fn is_short_lived(&self, newest: Revision) -> bool {
-        self.is_shared && self.last_lasting != newest
+        self.is_shared && self.last_unshortened != newest
     }
 
     /// Returns the size of the whole readable history.
@@ -120,10 +140,17 @@ impl Folders {
     }
 
     /// Returns the first marked revision before which at least the fraction `1 / part` of the whole history lies.
-    pub(crate) fn end_of_oldest(&self, meta: &Meta, part: u64) -> Option<Revision> {
+    pub(crate) fn end_of_oldest(
+        &self,
+        meta: &Meta,
+        part: u64,
+        spares_lasting: bool,
+    ) -> Option<Revision> {
         let mut steps: Vec<_> = meta.history.steps().collect();
         if self.is_shared {
-            steps.extend(self.map.entries.iter().flat_map(|entry| entry.value.history.steps()));
+            let folders = self.map.entries.iter().map(|entry| &entry.value);
+            let affected = folders.filter(|folder| !spares_lasting || folder.keeper.is_none());
+            steps.extend(affected.flat_map(|folder| folder.history.steps()));
         }
         steps.sort_by_key(|step| step.end);
         let mut missing_bytes = self.total_bytes(meta).div_ceil(part.max(1));

@@ -16,6 +16,8 @@
 //! Two marks with the same revision end a [gap](super::timeline), which begins after the previous mark. So gaps
 //! expire with the history around them, and releases that know no gaps read and keep them.
 
+mod floor;
+
 use std::collections::VecDeque;
 
 use remex_model::{DecodeError, Decoder, Encoder, Revision, SettingId};
@@ -94,9 +96,11 @@ pub(crate) struct History {
     bytes: u64,
     oldest: Mark,
     marks: VecDeque<Mark>,
-    /// The revisions before and after each gap, oldest first. They follow from the marks.
+    /// The revisions before and after each gap, oldest first, down to the floor. They are stored as marks.
     gaps: Vec<(Revision, Revision)>,
     cause: Cause,
+    /// See [`History::floor`]. `None` if no folder outlasts this history.
+    floor: Option<Revision>,
 }
 
 impl History {
@@ -114,6 +118,7 @@ impl History {
             marks: self.marks.iter().map(empty).collect(),
             gaps: self.gaps.clone(),
             cause: self.cause,
+            floor: None,
         }
     }
 
@@ -380,14 +385,16 @@ impl History {
             self.oldest = mark;
         }
         self.oldest.revision = self.oldest.revision.max(revision);
-        self.gaps.retain(|(_, next)| *next > self.oldest.revision);
+        let floor = self.floor();
+        self.gaps.retain(|(_, next)| *next > floor);
     }
 
-    /// Makes the current revision the oldest readable one.
+    /// Makes the current revision the oldest readable one, also for lasting folders.
     pub(crate) fn drop_all(&mut self, revision: Revision, now_ms: u64) {
         self.oldest = Mark { revision, time_ms: now_ms, bytes: self.bytes };
         self.marks.clear();
         self.gaps.clear();
+        self.raise_floor(revision);
         self.cause = Cause::Other;
     }
 
@@ -396,9 +403,10 @@ impl History {
     /// size of the history at that time.
     pub(crate) fn encode(&self, encoder: &mut Encoder<'_>) {
         encoder.u64(self.bytes);
-        self.oldest.encode(encoder);
-        encoder.count(self.marks.len());
-        for mark in &self.marks {
+        let early = self.marks_from_floor();
+        early[0].encode(encoder);
+        encoder.count(early.len() - 1 + self.marks.len());
+        for mark in early[1..].iter().chain(&self.marks) {
             mark.encode(encoder);
         }
     }
@@ -410,7 +418,7 @@ impl History {
         let revisions: Vec<_> = [&oldest].into_iter().chain(&marks).map(|it| it.revision).collect();
         let gaps =
             revisions.windows(3).filter(|it| it[1] == it[2]).map(|it| (it[0], it[1])).collect();
-        Ok(Self { bytes, oldest, marks, gaps, cause: Cause::Unknown })
+        Ok(Self { bytes, oldest, marks, gaps, cause: Cause::Unknown, floor: None })
     }
 }
 

@@ -21,8 +21,8 @@ use bytes::Bytes;
 use remex_engine::{Engine, LsmEngine, LsmOptions};
 use remex_model::auth::Rules;
 use remex_model::{
-    Import, ImportedLease, Index, Item, Key, KeyRange, Limits, List, Membership, Order,
-    ReadOptions, Record, Revision, SettingChange, SupportedVersions, Write,
+    ClusterVersion, Import, ImportedLease, Index, Item, Key, KeyRange, Limits, List, Membership,
+    Order, ReadOptions, Record, Revision, SettingChange, Write,
 };
 use remex_state::{FirstTables, Options, Retention, State};
 
@@ -219,7 +219,7 @@ impl Conversion {
         let Founding { mut membership, index, term } = founding;
         let time_ms = millis(WallTime::now().since_1970());
         let SmallTables { leases, rules, compacted } = tables;
-        membership.raise_version(SupportedVersions::OWN.newest);
+        membership.raise_version(ClusterVersion::ADOPTION);
         let leases = import_leases(leases)?;
         let settings = list_changed_settings(limits);
         let tables =

@@ -36,6 +36,7 @@ fn leases(api: &mut Api) {
         .errors(&[LeaseNotFound]);
     api.add("revoke_lease", "End a lease and delete its keys")
         .idempotent()
+        .with_message()
         .json::<DeleteBody<'_>>(200, "The number of deleted keys.")
         .response_headers(&[REVISION, REPLAYED])
         .errors(&[LeaseNotFound])

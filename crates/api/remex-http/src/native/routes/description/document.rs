@@ -15,6 +15,7 @@ The native API of Remex, a replicated key/value store. Every node accepts every 
 - Every path also supports OPTIONS, and HEAD if it supports GET. Other methods get the status 405.
 - An unknown query parameter is an error. A request whose head is too long gets the status 414 or 431, without a body.
 - Every request can have the header `Remex-Timeout-Ms` with a shorter time limit, and `Request-Id` with its id.
+- Every request that changes keys can have the query parameter `message`, which the history shows with the change.
 - A duration is text with a unit, such as `500ms`, `30s` or `2h`.
 - A moment is a revision, an age such as `10m`, or a time in the format of RFC 3339.
 - The schema of a stream describes one event or line.

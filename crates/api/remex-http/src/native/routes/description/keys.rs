@@ -148,7 +148,7 @@ fn conditional<'a, 'b>(operation: &'a mut Operation<'b>) -> &'a mut Operation<'b
             Parameter("If-Match", Opaque, "Write only if the key has this `ETag`, such as `\"42\"`. With `*`, the key must exist."),
             Parameter("If-None-Match", Choice(&["*"]), "Write only if the key does not exist."),
         ])
-        .idempotent()
+        .idempotent().with_message()
         .errors(KEY_ERRORS)
         .errors(&[RevisionMismatch, AlreadyExists])
 }
@@ -194,6 +194,7 @@ fn many_keys(api: &mut Api) {
             Parameter("dry_run", Switch, "Only count the keys."),
         ])
         .idempotent()
+        .with_message()
         .json::<DeleteBody<'_>>(200, "The number of keys.")
         .response_headers(&[REVISION, REPLAYED])
         .errors(KEY_ERRORS);
@@ -206,6 +207,7 @@ fn many_keys(api: &mut Api) {
         .details("The body can also have one operation per line (NDJSON).")
         .bodies(&[(JSON, operations)])
         .idempotent()
+        .with_message()
         .json::<BatchBody<'_>>(200, "One result for each operation.")
         .response_headers(&[REVISION, REPLAYED])
         .errors(KEY_ERRORS)
@@ -217,6 +219,7 @@ fn many_keys(api: &mut Api) {
             .details("All keys change in one revision. Keys that have the new names are replaced.")
             .query(FORMS)
             .idempotent()
+            .with_message()
             .body::<CopyBody>()
             .json::<CopiedBody<'_>>(200, "The keys, and whether they were written.")
             .response_headers(&[REVISION, REPLAYED])
@@ -226,6 +229,7 @@ fn many_keys(api: &mut Api) {
     api.add("run_transaction", "Run operations that depend on conditions")
         .body::<TransactionBody<'_>>()
         .idempotent()
+        .with_message()
         .json::<ResponseBody<'_>>(
             200,
             "The results of `then`, or of `else` if a condition did not hold.",

@@ -93,6 +93,7 @@ fn describe_undo(api: &mut Api) {
     api.add("undo_kube_changes", "Give objects their earlier state, or take back one change")
         .details("The request bypasses admission and RBAC, writes several revisions, and can take minutes.")
         .body::<UndoRequestBody>()
+        .with_message()
         .json::<UndoBody<'_>>(200, "The changes, and whether they were written.")
         .errors(KEY_ERRORS)
         .errors(REVISION_ERRORS)

@@ -12,7 +12,7 @@ use remex_model::{Error, Reason};
 use serde_json::{Map, Value, json};
 use utoipa::ToSchema;
 
-use super::parameters::{self, IDEMPOTENCY_KEY, PRETTY, Parameter};
+use super::parameters::{self, IDEMPOTENCY_KEY, MESSAGE, PRETTY, Parameter};
 use super::schemas::Schemas;
 use crate::conventions::Problem;
 use crate::native::routes::table::ROUTES;
@@ -123,6 +123,11 @@ impl Operation<'_> {
     /// Adds the header `Idempotency-Key`.
     pub(super) fn idempotent(&mut self) -> &mut Self {
         self.headers(&[IDEMPOTENCY_KEY]).errors(&[RequestTooOld])
+    }
+
+    /// Adds the parameter `message`.
+    pub(super) fn with_message(&mut self) -> &mut Self {
+        self.query(&[MESSAGE])
     }
 
     /// Adds the parameter `dry_run` and its response.

@@ -94,6 +94,12 @@ pub(super) const CURSOR: Parameter =
 pub(super) const PREFIX: Parameter =
     Parameter("prefix", Text("app/"), "Select the keys with this prefix.");
 
+pub(super) const MESSAGE: Parameter = Parameter(
+    "message",
+    Text("rollout"),
+    "The reason for the change, which the history shows. At most 1,024 bytes.",
+);
+
 pub(super) const IDEMPOTENCY_KEY: Parameter = Parameter(
     "Idempotency-Key",
     Opaque,

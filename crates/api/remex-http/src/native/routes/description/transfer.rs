@@ -59,7 +59,7 @@ pub(super) fn import(api: &mut Api) {
             Parameter("diff", Switch, "Return the differences as `changes`."),
         ])
         .bodies(&[(JSON, line), (BYTES, bytes())])
-        .idempotent()
+        .idempotent().with_message()
         .json::<ImportBody<'_>>(200, "What the import has changed, or would change.")
         .response_headers(&[REVISION])
         .errors(KEY_ERRORS)

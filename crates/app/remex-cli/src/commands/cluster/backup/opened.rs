@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use remex::offline::SnapshotReader;
+use remex_input::temporary::Temporary;
 use remex_kube::undo::Backup;
 use remex_migrate::import::EtcdVersions;
 use remex_model::{Error, ErrorCode, KeyRange, List, ListResponse, Moment, Revision};
@@ -25,7 +26,7 @@ pub(crate) struct OpenedBackup {
     /// The revision of the requested moment, or else the last one.
     pub(crate) revision: Revision,
     /// The files of the reader, which is dropped first.
-    _temporary: TempDir,
+    _temporary: Temporary<TempDir>,
 }
 
 enum Reader {
@@ -38,7 +39,7 @@ struct LocalFile {
     path: PathBuf,
     /// The path or the URL for messages.
     location: String,
-    temporary: TempDir,
+    temporary: Temporary<TempDir>,
 }
 
 impl OpenedBackup {

@@ -10,6 +10,7 @@ use remex_client::{Backups, Call, Member, Response};
 use remex_input::lookup;
 use remex_input::path::expand_home;
 use remex_input::private_file;
+use remex_input::temporary::Temporary;
 use tempfile::TempDir;
 
 use super::report::{api_time, local_time, spinner};
@@ -81,14 +82,12 @@ pub(crate) async fn in_thread<T: Send + 'static>(
 }
 
 /// Creates a private directory, in the system's directory for temporary files or else in the current one.
-pub(super) fn temporary_directory() -> Result<TempDir, Failure> {
+pub(super) fn temporary_directory() -> Result<Temporary<TempDir>, Failure> {
     let mut builder = tempfile::Builder::new();
     builder
         .prefix("remex-backup-")
         .permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700));
-    builder
-        .tempdir()
-        .or_else(|error| builder.tempdir_in(".").or(Err(error)))
+    Temporary::create(|| builder.tempdir().or_else(|error| builder.tempdir_in(".").or(Err(error))))
         .map_err(no_temporary_space)
 }
 

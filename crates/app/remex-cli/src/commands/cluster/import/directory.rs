@@ -9,6 +9,7 @@ use std::path::Path;
 
 use remex::{Config, offline};
 use remex_etcd::proto::PrepareImportRequest;
+use remex_input::temporary::Temporary;
 use remex_migrate::conversion::{create_snapshot, failed};
 use remex_migrate::import::{Link, Summary};
 
@@ -24,7 +25,9 @@ pub(super) async fn create(
     let mut temporary = tempfile::Builder::new();
     temporary.prefix(".remex-import-").permissions(Permissions::from_mode(0o700));
     let parent = data_dir.parent().unwrap_or(data_dir);
-    let folder = temporary.tempdir_in(parent).or_else(|_| temporary.tempdir()).map_err(failed)?;
+    let folder =
+        Temporary::create(|| temporary.tempdir_in(parent).or_else(|_| temporary.tempdir()))
+            .map_err(failed)?;
     let (snapshot, mut summary) =
         Box::pin(create_snapshot(folder.path(), &Config::new(data_dir), needs, fill)).await?;
     summary.revision = offline::restore(&snapshot, data_dir, name)?.revision.get().cast_signed();

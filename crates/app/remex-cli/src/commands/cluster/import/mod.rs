@@ -260,6 +260,12 @@ impl Import {
                 "to copy some keys: etcdctl get --prefix P -w json | remex import - --prefix P",
             ));
         }
+        if globals.message.is_some() {
+            return Err(Failure::usage(
+                "--message does not apply to a whole etcd, whose revisions are copied",
+            )
+            .hint("omit --message"));
+        }
         check_name(self.name.as_deref())?;
         self.data_dir.as_deref().map_or(Ok(()), check_empty)?;
         if self.replace && !self.dry_run && !globals.yes && io::stdin().is_terminal() {

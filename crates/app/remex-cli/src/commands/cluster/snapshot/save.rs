@@ -9,7 +9,8 @@ use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use remex_client::{Call, Consistency, SavedSnapshot, Snapshot};
 use remex_input::lookup;
-use tempfile::TempPath;
+use remex_input::temporary::Temporary;
+use tempfile::NamedTempFile;
 use tokio::io::AsyncWrite;
 use tokio::time::timeout;
 
@@ -168,14 +169,13 @@ async fn save(
     Ok(saved)
 }
 
-/// Creates a file that is deleted after any error, also after Ctrl-C. It must be in the directory of its final name, because
+/// Creates a file that is deleted after any error, also after a signal. It must be in the directory of its final name, because
 /// a file cannot be renamed to another disk.
-pub(super) fn temporary_file(directory: &Path) -> io::Result<(File, TempPath)> {
-    Ok(tempfile::Builder::new()
-        .prefix(".remex-")
-        .suffix(".part")
-        .tempfile_in(directory)?
-        .into_parts())
+pub(super) fn temporary_file(directory: &Path) -> io::Result<(File, Temporary<NamedTempFile>)> {
+    let mut builder = tempfile::Builder::new();
+    builder.prefix(".remex-").suffix(".part");
+    let temporary = Temporary::create(|| builder.tempfile_in(directory))?;
+    Ok((temporary.as_file().try_clone()?, temporary))
 }
 
 pub(super) fn not_written(path: &Path, error: &io::Error) -> Failure {
@@ -190,12 +190,12 @@ pub(super) fn directory_of(file: &Path) -> &Path {
 /// Syncs the file, renames it, and syncs the directory.
 pub(super) fn finish(
     file: &File,
-    temporary: TempPath,
+    temporary: Temporary<NamedTempFile>,
     path: &Path,
     directory: &Path,
 ) -> io::Result<()> {
     file.sync_all()?;
-    temporary.persist(path).map_err(|error| error.error)?;
+    temporary.finish(|file| file.persist(path)).map_err(|error| error.error)?;
     File::open(directory)?.sync_all()
 }
 

@@ -6,6 +6,7 @@ use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use remex_input::lookup;
+use remex_input::temporary::{self, Temporary};
 use remex_input::text;
 use rustix::process::Signal;
 use tempfile::TempDir;
@@ -21,22 +22,21 @@ const FILE_BYTES_MAX: u64 = 16 << 20;
 /// A file in a private directory, which also hides the backup files of the editor. Both are deleted on drop.
 #[derive(Debug)]
 pub(super) struct Draft {
-    directory: TempDir,
+    directory: Temporary<TempDir>,
     path: PathBuf,
     original: Vec<u8>,
-    /// Whether the editor may still save the file.
-    is_open: bool,
 }
 
 impl Draft {
     pub(super) fn create(key: &str, original: &[u8], is_json: bool) -> Result<Self, Failure> {
         let create = || {
             let private = Permissions::from_mode(0o700);
-            let directory =
-                tempfile::Builder::new().prefix("remex-edit-").permissions(private).tempdir()?;
+            let directory = Temporary::create(|| {
+                tempfile::Builder::new().prefix("remex-edit-").permissions(private).tempdir()
+            })?;
             let path = directory.path().join(file_name(key, is_json));
             write_new(&path, original)?;
-            Ok(Self { directory, path, original: original.to_vec(), is_open: false })
+            Ok(Self { directory, path, original: original.to_vec() })
         };
         create().map_err(|error: io::Error| {
             Failure::new(Exit::Failure, format!("cannot create a temporary file: {error}"))
@@ -59,7 +59,6 @@ impl Draft {
         command.args(["-c", &format!("trap : INT QUIT; {editor} \"$@\""), "sh"]).arg(&self.path);
         let mut child =
             command.spawn().map_err(|error| failed(format!("cannot start: {error}")))?;
-        self.is_open = true;
         let status = loop {
             tokio::select! {
                 biased;
@@ -70,12 +69,12 @@ impl Draft {
                 status = child.wait() => break status,
             }
         };
-        self.is_open = status.is_err();
         match status.map_err(|error| failed(format!("is lost: {error}")))?.code() {
             Some(0) => Ok(self.read()?),
             Some(126 | 127) => Err(failed("cannot start".to_owned())
                 .hint("set VISUAL or EDITOR to your editor, such as: EDITOR=nano")),
             Some(130) => Err(interrupted(Signal::INT)),
+            Some(131) => Err(interrupted(Signal::QUIT)),
             Some(code) => Err(failed(format!("has exited with code {code}"))),
             None => Err(failed("was killed".to_owned())),
         }
@@ -87,10 +86,8 @@ impl Draft {
 
     /// Keeps the file unless it is unchanged. Returns its path, and whether it is empty.
     pub(super) fn keep(mut self) -> Option<(String, bool)> {
-        let value = self.read().ok().filter(|_| !self.is_open);
-        if value.as_ref() == Some(&self.original)
-            || !(self.is_open || lookup::may_exist(&self.path))
-        {
+        let value = self.read().ok();
+        if value.as_ref() == Some(&self.original) || !lookup::may_exist(&self.path) {
             return None;
         }
         self.directory.disable_cleanup(true);
@@ -103,7 +100,9 @@ impl Draft {
     }
 }
 
+/// Removes the draft, and returns the failure. After a signal, the user may never see the name of a kept file.
 pub(super) fn interrupted(signal: Signal) -> Failure {
+    temporary::remove_all(|| ());
     Failure::new(Exit::of_signal(signal), "interrupted")
 }
 

@@ -36,6 +36,7 @@ that does not exist is created. The key keeps its lease.
 - If another client has changed the key in the meantime, you see both changes. You can merge them if
   they concern different fields of JSON, edit again, or overwrite the other change.
 - If the text is not stored, its file stays, and the message has the command that stores it.
+  A signal such as Ctrl-C removes the file.
 
 Exit code 4 if you quit after a conflict, 9 if the text is empty.
 

@@ -5,6 +5,7 @@ use rustix::process::Signal;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
+use crate::fatal_signals::{is_ignored, leave_to_command};
 use crate::terminal::exit::{Exit, Failure};
 
 /// The signals that are forwarded to the command of `remex lock`.
@@ -24,7 +25,8 @@ impl Signals {
     /// Like [`Signals::listen`], with further signals.
     pub(crate) fn listen_also(further: &[Signal]) -> Result<Self, Failure> {
         let (sender, receiver) = mpsc::channel(FORWARDED.len());
-        for kind in FORWARDED.iter().chain(further).copied().filter(|kind| !is_ignored(*kind)) {
+        let handled = [&FORWARDED, further].concat();
+        for &kind in handled.iter().filter(|kind| !is_ignored(kind.as_raw())) {
             let mut stream = signal(SignalKind::from_raw(kind.as_raw())).map_err(|error| {
                 Failure::new(Exit::Failure, format!("cannot listen for signals: {error}"))
             })?;
@@ -33,6 +35,7 @@ impl Signals {
                 while stream.recv().await.is_some() && sender.send(kind).await.is_ok() {}
             });
         }
+        leave_to_command(&handled);
         Ok(Self(receiver))
     }
 
@@ -62,12 +65,4 @@ impl Signals {
             (None, signal) => Err(Failure::silent(Exit::of_signal(signal.unwrap_or(Signal::INT)))),
         }
     }
-}
-
-/// Returns whether the parent process has made this process ignore a signal, like `nohup`. Works only on Linux.
-fn is_ignored(signal: Signal) -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
-    mask.is_some_and(|mask| mask >> (signal.as_raw() - 1) & 1 == 1)
 }

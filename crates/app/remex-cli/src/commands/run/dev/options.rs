@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use remex_dialects::Dialect;
+use remex_input::temporary::Temporary;
 use remex_model::check_node_name;
 use tokio::runtime::Builder;
 
@@ -162,7 +163,8 @@ impl Dev {
     fn run_without_keep(self, globals: &Globals) -> Result<(), Failure> {
         let layout = self.new_layout()?;
         layout.check_free()?;
-        let temporary = tempfile::Builder::new().prefix("remex-dev-").tempdir();
+        let temporary =
+            Temporary::create(|| tempfile::Builder::new().prefix("remex-dev-").tempdir());
         let temporary = temporary.map_err(|error| {
             let message = format!("cannot create a directory for the data: {error}");
             Failure::new(Exit::Failure, message)
@@ -175,7 +177,7 @@ impl Dev {
         let data_note = "deleted at the end; --keep DIR keeps the data";
         let cluster = self.cluster(layout, directory);
         let result = supervise::run(&cluster, data_note, globals.color);
-        temporary.close().map_err(|error| {
+        temporary.finish(tempfile::TempDir::close).map_err(|error| {
             let message = format!("cannot delete {}: {error}", cluster.directory.path);
             Failure::new(Exit::Failure, message).remedy("delete this directory yourself")
         })?;

@@ -35,6 +35,12 @@ pub fn remove_all(then: impl FnOnce()) {
     then();
 }
 
+/// Makes [`remove_all`] wait for `work`, which must not list a file or take one off the list.
+pub fn postpone_removal<R>(work: impl FnOnce() -> R) -> R {
+    let _listed = lock();
+    work()
+}
+
 fn lock() -> MutexGuard<'static, BTreeMap<PathBuf, Remove>> {
     LISTED.lock().unwrap_or_else(PoisonError::into_inner)
 }

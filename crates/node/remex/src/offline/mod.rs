@@ -218,14 +218,14 @@ fn fill_empty_dir<T>(
             tracing::warn!(%path, reason = %error, "cannot delete the incomplete data; delete this directory before the next attempt");
         }
     };
-    let _listed =
-        if existed { Listed::with(data_dir, remove_files) } else { Listed::new(data_dir) };
     let directory = Directory::open(data_dir).inspect_err(|error| {
         // If another process has locked the directory, the files in it belong to that process.
         if matches!(error, OpenError::DataDir { .. }) {
             clean();
         }
     })?;
+    let _listed =
+        if existed { Listed::with(data_dir, remove_files) } else { Listed::new(data_dir) };
     work(&directory).inspect_err(|_| clean())
 }
 

@@ -6,6 +6,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use remex_input::lookup;
+use remex_input::temporary::Listed;
 use remex_model::Error;
 use rustix::process::geteuid;
 
@@ -13,12 +14,13 @@ use super::paths::{DIRECTORY_MODE, create_root, unwritable};
 
 const NAME_START: &str = ".remex-new-";
 
-/// A directory that is deleted with this value.
+/// A directory that is deleted with this value, or before a signal ends the program.
 #[derive(Debug)]
 pub struct Scratch {
     path: PathBuf,
     /// The lock on the directory tells other exports that its process still runs.
     _lock: File,
+    _listed: Listed,
 }
 
 impl Scratch {
@@ -31,7 +33,7 @@ impl Scratch {
         let lock = File::open(directory.path()).map_err(failed)?;
         // On a file system without locks, `abandoned` gets no lock either, and leaves the directory alone.
         lock.try_lock().ok();
-        Ok(Self { path: directory.keep(), _lock: lock })
+        Ok(Self { _listed: Listed::new(directory.path()), path: directory.keep(), _lock: lock })
     }
 
     /// Takes over the directories that killed processes of this user have left. Dropping the result deletes them.
@@ -54,7 +56,7 @@ impl Scratch {
         }
         let lock = File::open(&path).ok()?;
         lock.try_lock().ok()?;
-        Some(Self { path, _lock: lock })
+        Some(Self { _listed: Listed::new(&path), path, _lock: lock })
     }
 
     /// Returns the path of the directory.

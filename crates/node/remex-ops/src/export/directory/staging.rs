@@ -11,7 +11,7 @@ use std::io::{self, BufRead, BufReader, BufWriter, ErrorKind, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-use remex_input::private_file;
+use remex_input::{private_file, temporary};
 use remex_model::{Error, Key};
 use rustix::fs::{Access, OFlags, access};
 
@@ -171,7 +171,8 @@ pub(super) fn finish(root: &Path, scratch: &Scratch) -> Result<(), Error> {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
         list => list.map_err(failed)?,
     };
-    let result = take_steps(root, scratch.path(), list);
+    // A signal must not stop the steps halfway.
+    let result = temporary::postpone_removal(|| take_steps(root, scratch.path(), list));
     // The list goes before the new files, so that a missing file always means a finished step.
     fs::remove_file(list_path).map_err(failed)?;
     result

@@ -32,7 +32,7 @@ impl Export {
         self.check_options(globals)?;
         match (&self.dir, &self.join) {
             (Some(directory), _) if self.follow => block_on(self.follow_folder(directory, globals)),
-            (Some(directory), _) => interruptible(self.write_folder(directory, globals)),
+            (Some(directory), _) => block_on(self.write_folder(directory, globals)),
             (None, Some(join)) => interruptible(self.print_document(join, globals)),
             (None, None) => interruptible(self.print_lines(globals)),
         }
@@ -97,12 +97,21 @@ impl Export {
 
     async fn write_folder(&self, directory: &Path, globals: &Globals) -> Result<(), Failure> {
         let mut folder = Folder::new(self, directory, globals)?;
-        folder.deliver(&Requester::open(globals)?).await?;
-        folder.complete().await
+        let requester = Requester::open(globals)?;
+        let mut signals = Signals::listen_also(&[Signal::ALARM])?;
+        let work = async {
+            folder.deliver(&requester).await?;
+            folder.complete().await
+        };
+        // Dropping the work ends the command of `--check` or `--exec`.
+        tokio::select! {
+            signal = signals.next() => Err(Failure::silent(Exit::of_signal(signal))),
+            result = Box::pin(work) => result,
+        }
     }
 
     async fn follow_folder(&self, directory: &Path, globals: &Globals) -> Result<(), Failure> {
-        let mut signals = Signals::listen()?;
+        let mut signals = Signals::listen_also(&[Signal::ALARM])?;
         let mut folder = Folder::new(self, directory, globals)?;
         let limit = Requester::open(globals)?;
         let target = std::path::absolute(directory).unwrap_or_else(|_| directory.to_owned());

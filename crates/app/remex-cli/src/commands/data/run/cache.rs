@@ -9,6 +9,7 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
+use remex_input::temporary::Temporary;
 use remex_input::{lookup, text};
 use rustix::process::geteuid;
 use serde::{Deserialize, Serialize};
@@ -71,10 +72,11 @@ fn write(path: &Path, saved: &Saved) -> io::Result<()> {
     let folder = path.parent().ok_or(io::ErrorKind::IsADirectory)?;
     DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
     // A temporary file has the mode 0600.
-    let mut file = tempfile::Builder::new().prefix(".remex-").tempfile_in(folder)?;
+    let mut file =
+        Temporary::create(|| tempfile::Builder::new().prefix(".remex-").tempfile_in(folder))?;
     file.write_all(&serde_json::to_vec(saved)?)?;
     file.as_file().sync_all()?;
-    file.persist(&path)?;
+    file.finish(|file| file.persist(&path))?;
     Ok(())
 }
 

@@ -2,6 +2,7 @@
 
 use remex_kube::undo::Extract;
 use remex_model::Limits;
+use remex_model::value_rules::SCHEMA_BYTES_MAX;
 use remex_server::{Memory, SHORT_BYTES_MAX};
 
 /// Maximum size of the JSON around one key and its value.
@@ -11,6 +12,8 @@ const PAIR_JSON_BYTES: usize = 4 * 1024;
 pub(crate) enum Payload {
     /// No body, or a few fields.
     Short,
+    /// Settings, of which one can be a schema.
+    Settings,
     /// A value, which is stored as it is.
     Value,
     Patch,
@@ -30,6 +33,8 @@ impl Payload {
     pub(crate) fn bytes_max(self, limits: &Limits) -> usize {
         match self {
             Self::Short => SHORT_BYTES_MAX,
+            // A schema can be in a JSON string, with escapes.
+            Self::Settings => 2 * SCHEMA_BYTES_MAX,
             Self::Value | Self::Patch => limits.value_bytes_max,
             Self::Fields | Self::Writes => limits.request_bytes_max,
             Self::Pairs => pairs_bytes_max(limits),
@@ -45,7 +50,7 @@ impl Payload {
             // The body, the text of its strings, and the bytes of Base64.
             Self::Fields | Self::Export | Self::Backup => 3,
             // An operation can have 20 bytes in JSON, and more than 100 in memory.
-            Self::Patch | Self::Writes | Self::Pairs => 8,
+            Self::Patch | Self::Writes | Self::Pairs | Self::Settings => 8,
         };
         Memory::new(self.bytes_max(limits), response_bytes).decoded(decoding_factor)
     }

@@ -94,6 +94,17 @@ pub enum Keys<'a> {
     Range(&'a KeyRange),
 }
 
+/// A value that an operation stores.
+#[derive(Clone, Copy, Debug)]
+pub struct Put<'a> {
+    /// The key that gets the value.
+    pub key: &'a Key,
+    /// The new value.
+    pub value: &'a Value,
+    /// The lease that the key gets, or 0.
+    pub lease: u64,
+}
+
 impl<'a> Keys<'a> {
     pub(crate) fn contain(self, key: &[u8]) -> bool {
         match self {
@@ -146,6 +157,13 @@ impl<'a> Touch<'a> {
             return Some((self.lease, LeaseUse::Attach));
         }
         None
+    }
+
+    pub(crate) fn as_put(self) -> Option<Put<'a>> {
+        let Self { action: Action::Put(value), keys: Keys::One(key), lease, .. } = self else {
+            return None;
+        };
+        Some(Put { key, value, lease })
     }
 
     pub(crate) fn new(action: Action<'a>) -> Self {
@@ -296,7 +314,7 @@ impl<'a> Iterator for Footprint<'a> {
         if let Some(step) = self.step.take() {
             return Some(Touch::range(Action::DeleteInSteps, &step.range));
         }
-        if let Some(SettingChange { setting, prefix, value }) = self.settings.next() {
+        if let Some(SettingChange { setting, prefix, value, .. }) = self.settings.next() {
             return Some(Touch::new(Action::Configure(*setting, prefix, *value)));
         }
         // The start of a transaction refills earlier sources, so the search begins again until it finds a touch.

@@ -50,6 +50,7 @@ pub use codec::{DecodeError, Decoder, Encoder};
 pub use command::admin_write::AdminWrite;
 pub use command::audit;
 pub use command::batch::{Batch, BatchBuilder, BatchTime, EncodedProposal, ProposalId};
+pub use command::check_mark::CheckMark;
 pub use command::condition::{Condition, Predicate};
 pub use command::delete_step::DeleteStep;
 pub use command::guard::Guard;
@@ -67,7 +68,7 @@ pub use command::update::{Base, Replacement, Update};
 pub use command::write::Write;
 pub use context::{Caller, Consistency, Context};
 pub use error::{Effect, Error, ErrorCode, ErrorKind, Retry};
-pub use footprint::{Action, Footprint, Keys, Touch};
+pub use footprint::{Action, Footprint, Keys, Put, Touch};
 pub use ids::{ClusterId, Incarnation, Index, NodeId, Revision, Term};
 pub use kv::key::{Key, KeyRange};
 pub use kv::lease::{
@@ -91,5 +92,7 @@ pub use settings::definitions::SettingId;
 pub use settings::limits::Limits;
 pub use settings::stored::ClusterSettings;
 pub use settings::unit::Unit;
+#[doc(hidden)]
+pub use settings::value_rules;
 pub use settings::{quota, units};
 pub(crate) use walk::{Visit, Walk};

@@ -19,8 +19,8 @@ use crate::backup::BackupWrite;
 use crate::mirror::MirrorWrite;
 use crate::{
     Action, AdminWrite, ClusterVersion, Condition, DeleteStep, Error, Failure, Footprint, Guard,
-    Import, Key, KeyRange, Limits, MaintenanceWrite, Replacement, Revision, SettingChange, Touch,
-    Transaction, TransactionResult, Value, Write, WriteResult,
+    Import, Key, KeyRange, Limits, MaintenanceWrite, Put, Replacement, Revision, SettingChange,
+    Touch, Transaction, TransactionResult, Value, Write, WriteResult,
 };
 
 /// The operation of a [`Proposal`](crate::Proposal). An enum is as large as its largest variant, so rare ones are boxed.
@@ -200,6 +200,19 @@ impl Op {
                 op.footprint().after(conditions, step.as_ref())
             }
         }
+    }
+
+    /// Returns the values that the operation stores, in all branches. Those of a mirror are left out, because it must stay
+    /// equal to etcd.
+    pub fn puts(&self) -> impl Iterator<Item = Put<'_>> {
+        // The footprint of an import has only its total size.
+        let changes =
+            if let Self::Import(import) = self.regular() { &import.changes[..] } else { &[] };
+        let imported = changes.iter().filter_map(|change| {
+            let record = change.record.as_ref()?;
+            Some(Put { key: &change.key, value: &record.value, lease: record.lease })
+        });
+        self.footprint().filter_map(Touch::as_put).chain(imported)
     }
 
     /// Returns the first cluster version whose members all know the operation.

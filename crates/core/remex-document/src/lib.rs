@@ -20,6 +20,7 @@ mod node;
 mod properties;
 mod read;
 mod scalar;
+pub mod schema;
 #[cfg(test)]
 mod tests;
 mod toml;

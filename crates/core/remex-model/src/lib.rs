@@ -39,8 +39,6 @@ pub use reads::history::{HistoryEnd, HistoryPage, HistoryPosition, PastChange, R
 pub use reads::scan::{Rank, Scan, ScanFilter, ScanPage, Scanner};
 pub use reads::watch::{Change, ExtendedChanges, RevisionChanges, Watch, Watcher};
 pub use reason::{ExtendedError, Reason};
-#[doc(hidden)]
-pub use remex_command::mirror;
 pub use remex_command::{
     AdminWrite, Alarm, AlarmKind, Base, Batch, BatchBuilder, BatchTime, Caller, ClusterId,
     ClusterSettings, ClusterVersion, Command, Comparison, Condition, Consistency, Context,
@@ -56,6 +54,8 @@ pub use remex_command::{
     Written, audit, check_node_name, is_lock_key, lock_key, lock_prefix, majority, new_lease_id,
     new_session_id, quota, units,
 };
+#[doc(hidden)]
+pub use remex_command::{mirror, value_rules};
 pub use remex_input::moment::Moment;
 
 /// The version of Remex. The crates have lower numbers, because programs depend on them with `version = "0.1"`.

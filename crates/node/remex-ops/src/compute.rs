@@ -64,7 +64,15 @@ pub fn announce_memory(bytes: usize) {
 pub async fn compute<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Error> {
-    let permit = COMPUTATIONS.acquire().await;
+    compute_with(&COMPUTATIONS, work).await
+}
+
+/// Like [`compute`], for work that must not wait behind the other computations.
+pub(crate) async fn compute_with<T: Send + 'static>(
+    threads: &'static Semaphore,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Error> {
+    let permit = threads.acquire().await;
     let reader = Reader::current();
     let running = tokio::task::spawn_blocking(move || {
         let _entered = reader.enter();

@@ -18,6 +18,7 @@
 //! - [`range`]: reads a whole range, with a count, filters and a sort order.
 //! - [`watch`]: many watches of one client, and their progress.
 //! - [`pool`]: how users share a limit of a node or of the cluster.
+//! - `value_check`: the settings `value-format` and `value-schema`.
 //! - [`refused_connections`]: the counters and the log lines of refused connections, for clients and for peers.
 //!
 //! Invariants:
@@ -53,6 +54,8 @@ pub mod refused_connections;
 pub mod revert;
 pub mod side_effects;
 pub mod transaction;
+#[doc(hidden)]
+pub mod value_check;
 pub mod watch;
 
 pub use call::{Call, WriteCheck};

@@ -95,7 +95,7 @@ export function dialog(title, content) {
 export function ask(title, parts) {
   dialog(title, (close) => {
     // Without a field to fill in, the focus begins on the harmless button.
-    const hasField = parts.body.flat(2).some((it) => it instanceof Element && it.querySelector('input:not(.optional), select'));
+    const hasField = parts.body.flat(2).some((it) => it instanceof Element && it.querySelector('input:not(.optional), select, textarea'));
     const others = button('Cancel', close, { autofocus: !hasField });
     return form({ ...parts, others, action: () => Promise.resolve(parts.action()).then(close) });
   });

@@ -102,6 +102,7 @@
 /** @typedef {{name: string, holder: LockEntry | null, waiters: LockEntry[]}} Lock */
 /** @typedef {ValueFields & {sequence: number, time: string, action: string, user: string | null, credential: string, address: string | null, detail?: string, key?: WireKey}} AuditRecord */
 /** @typedef {{name: string, description: string, default: string | number | null, for_prefix: boolean}} SettingDefinition */
+/** @typedef {{items: {key: string, detail: string}[], next?: string}} Violations */
 /** @typedef {Record<string, string | number>} SettingValues */
 /** @typedef {{settings: SettingValues, prefixes: Record<string, SettingValues>, definitions: SettingDefinition[]}} Settings */
 

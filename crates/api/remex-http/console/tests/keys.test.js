@@ -145,6 +145,7 @@ test('a conflicting save shows both changes, and the text survives a reload', as
   await value.fill('{"mine": 222, "theirs": 1}');
   await cluster.put('edit/shared', { mine: 1, theirs: 333 });
   await page.reload();
+  await sees(page.locator('form h3'), 'Difference from the stored value');
   await click(page, 'Save');
   await sees(page.locator('.difference'), /"theirs": 1 +"theirs": 333.*\n.*"mine": 1, +"mine": 222/);
   assert.equal(await value.inputValue(), '{"mine": 222, "theirs": 1}');
@@ -155,6 +156,38 @@ test('a conflicting save shows both changes, and the text survives a reload', as
   await click(page, 'Replace their value with my text');
   await sees(page.locator('.toast'), 'Saved');
   assert.equal(await cluster.get('edit/shared'), '{"mine":222,"theirs":333}');
+});
+
+test('a new schema lists its violations, and the editor shows the error and the difference before it saves', async (t) => {
+  await cluster.put('guarded/app.json', { name: 'shop', replicas: 'many' });
+  const { page } = await openView(t, 'settings');
+  await click(page, 'Add');
+  const dialog = page.getByRole('dialog');
+  await dialog.getByLabel('Prefix').fill('guarded/');
+  await dialog.getByRole('combobox').selectOption('value-schema');
+  await dialog.locator('textarea').fill('{"properties": {"replicas": {"type": "integer"}}}');
+  await click(dialog, 'Save');
+  await sees(dialog.getByRole('row'), 'at /replicas: want integer, but got string');
+  await assertAccessible(page);
+  await click(dialog, 'Close');
+  await click(page, 'Check keys against value-schema for guarded/');
+  await click(dialog, 'guarded/app.json');
+
+  await click(page, 'Edit');
+  const value = page.getByLabel('Value', { exact: true });
+  const typo = '{"name": "shop", "replicas": 1.5}';
+  await value.fill(typo);
+  await sees(page.locator('#validation'), 'at /replicas: want integer, but got number');
+  await sees(page.locator('form ins'), '1.5');
+  await assertAccessible(page);
+  await click(page, 'Save');
+  await sees(page.locator('.form-error'), 'at /replicas');
+  assert.equal(await value.inputValue(), typo);
+  await value.fill(typo.replace('1.5', '15'));
+  await sees(page.locator('form ins'), '15');
+  assert.match(await cluster.get('guarded/app.json'), /many/);
+  await click(page, 'Save');
+  await sees(page.locator('.toast'), 'Saved');
 });
 
 test('a key can be created and deleted', async (t) => {

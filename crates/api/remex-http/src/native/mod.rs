@@ -41,6 +41,7 @@ mod snapshot;
 mod state;
 mod transaction;
 mod value;
+mod violations;
 mod watch;
 mod wire;
 

@@ -337,7 +337,7 @@ body! {
 }
 
 /// Response to a request with `dry_run`.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct DryRunBody {
     /// Always true.
@@ -356,11 +356,14 @@ pub(crate) struct DryRunBody {
     /// The quorum after the change of a member.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) quorum: Option<QuorumBody>,
+    /// The stored values that would violate a new `value-format` or `value-schema`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) violations: Option<super::violations::ViolationsBody>,
 }
 
 impl From<Vec<String>> for DryRunBody {
     fn from(would: Vec<String>) -> Self {
-        Self { dry_run: true, would, revision: None, deleted: None, succeeded: None, quorum: None }
+        Self { dry_run: true, would, ..Self::default() }
     }
 }
 

@@ -9,7 +9,7 @@ use remex_testkit::cluster::{Cluster, new_command};
 use crate::cluster::{binary, get, put, restart_all, start, text_at};
 
 /// Runs a shell script in which `remex` is the tested program, and contacts the first node.
-pub(crate) fn shell(cluster: &Cluster, script: &str) -> Output {
+pub(super) fn shell(cluster: &Cluster, script: &str) -> Output {
     let path = format!("{}:{}", binary().parent().unwrap().display(), env!("PATH"));
     let mut command = new_command("sh");
     command.args(["-c", script]).current_dir(cluster.directory()).env_remove("VISUAL");
@@ -62,6 +62,24 @@ fn edit_stores_only_changed_and_valid_text() {
     let (code, output) = edit(&cluster, "true", "");
     assert!(code == Some(1) && output.contains("remex get a > FILE"), "{output}");
     assert_eq!(count_drafts(&cluster), 0);
+}
+
+#[test]
+fn edit_shows_difference_and_violation_and_keeps_text() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    put(node, "a", r#"{"n":1}"#);
+    let setting = r#"remex settings value-schema '{"properties":{"n":{"maximum":5}}}'"#;
+    assert!(shell(&cluster, setting).status.success());
+    let editor = r#"sed 's/9/2/; s/1/9/' "$1" > new; mv new "$1""#;
+    let (code, output) = edit(&cluster, editor, "");
+    assert!(
+        code == Some(1) && output.contains("/n: 1 → 9") && output.contains("at /n: must be <=5"),
+        "{output}"
+    );
+    assert_eq!(count_drafts(&cluster), 1);
+    assert_eq!(edit(&cluster, editor, "e\n").0, Some(0));
+    assert_eq!(get(node, "a"), r#"{"n":2}"#);
 }
 
 #[test]

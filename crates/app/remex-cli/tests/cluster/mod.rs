@@ -86,6 +86,7 @@ mod tls_tools;
 mod top;
 mod transactions;
 mod users;
+mod value_rules;
 mod version;
 mod watch;
 

@@ -1,4 +1,4 @@
-//! The encoding of a [`Proposal`]. After the optional [`Origin`] and the optional `u8 5, bytes message` comes one of two frames.
+//! The encoding of a [`Proposal`]. After the optional [`CheckMark`], [`Origin`] and `u8 5, bytes message` comes one of two frames.
 //!
 //! The **long frame** holds a list of writes. Other operations take the place of the only write, with a tag of
 //! their own. Changes of settings are one write each.
@@ -34,9 +34,9 @@ use crate::auth::RuleChange;
 use crate::backup::BackupWrite;
 use crate::mirror::MirrorWrite;
 use crate::{
-    AdminWrite, Condition, DecodeError, Decoder, DeleteStep, Encoder, Guard, Import, Irregular,
-    Key, KeyRange, MaintenanceWrite, Message, Op, Origin, Proposal, Replacement, RequestKey,
-    Revision, SessionRequest, SettingChange, Transaction, Write,
+    AdminWrite, CheckMark, Condition, DecodeError, Decoder, DeleteStep, Encoder, Guard, Import,
+    Irregular, Key, KeyRange, MaintenanceWrite, Message, Op, Origin, Proposal, Replacement,
+    RequestKey, Revision, SessionRequest, SettingChange, Transaction, Write,
 };
 
 /// The first byte after the head of a frame.
@@ -89,7 +89,8 @@ impl Proposal {
     ///
     /// # Errors
     /// Returns an error if the input is not exactly one proposal of a known version.
-    pub fn decode(input: Bytes) -> Result<Self, DecodeError> {
+    pub fn decode(mut input: Bytes) -> Result<Self, DecodeError> {
+        CheckMark::take(&mut input)?;
         let (origin, input) = Origin::split(input)?;
         let mut decoder = Decoder::new(input);
         let message = match decoder.peek() {

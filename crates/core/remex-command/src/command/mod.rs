@@ -5,6 +5,7 @@
 pub(crate) mod admin_write;
 pub mod audit;
 pub(crate) mod batch;
+pub(crate) mod check_mark;
 pub(crate) mod condition;
 pub(crate) mod delete_step;
 pub(crate) mod guard;

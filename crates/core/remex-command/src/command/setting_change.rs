@@ -1,8 +1,10 @@
 //! A new value for a setting of the cluster.
 
 use bytes::Bytes;
+use sha2::{Digest, Sha256};
 
 use crate::codec::tag;
+use crate::value_rules::ValueFormat;
 use crate::{DecodeError, Decoder, Encoder, Error, ErrorCode, Setting, SettingId, Write};
 
 /// Maximum length of a prefix with its own settings. Every write is compared with these prefixes.
@@ -19,17 +21,50 @@ pub struct SettingChange {
     pub prefix: Bytes,
     /// The new value. `None` removes the stored value.
     pub value: Option<u64>,
+    /// The text of a new [`SettingId::VALUE_SCHEMA`], whose hash is the value. Empty for all other changes.
+    pub schema: Bytes,
 }
 
 impl SettingChange {
     /// Creates a change from its fields.
     pub fn new(setting: SettingId, prefix: Bytes, value: Option<u64>) -> Self {
-        Self { setting, prefix, value }
+        Self { setting, prefix, value, schema: Bytes::new() }
+    }
+
+    /// Creates a change from the text of its value, such as `2h`, `json` or a schema.
+    ///
+    /// # Errors
+    /// Fails if the text is no value of the setting. Only the node checks the range of a number, and the content of a schema.
+    pub fn parse(setting: SettingId, prefix: Bytes, text: &str) -> Result<Self, Error> {
+        let invalid = |reason: String| {
+            let detail =
+                format!("`{text}` is not a valid value for `{}`: {reason}", setting.name());
+            Error::new(ErrorCode::BadRequest, detail).hint(match setting {
+                SettingId::VALUE_FORMAT => "use json, yaml, toml, by-extension or any",
+                _ => "use a value such as 2h, 16KiB, 1000 or on",
+            })
+        };
+        let mut schema = Bytes::new();
+        let value = match setting {
+            SettingId::VALUE_FORMAT => ValueFormat::from_name(text).map_err(invalid)? as u64,
+            SettingId::VALUE_SCHEMA => {
+                schema = Bytes::copy_from_slice(text.as_bytes());
+                let hash = Sha256::digest(text);
+                u64::from_be_bytes(*hash.first_chunk().expect("SHA-256 has 32 bytes"))
+            }
+            _ => setting.unit().parse(text).map_err(invalid)?,
+        };
+        Ok(Self { setting, prefix, value: Some(value), schema })
+    }
+
+    /// Returns whether the change stores a schema.
+    pub fn has_schema(&self) -> bool {
+        self.setting == SettingId::VALUE_SCHEMA && self.value.is_some()
     }
 
     /// Checks the prefix and the value against the definition of the setting.
     pub(crate) fn check(&self) -> Result<(), Error> {
-        let Self { setting, prefix, value } = self;
+        let Self { setting, prefix, value, .. } = self;
         if !prefix.is_empty() && !setting.allows_prefix() {
             let detail =
                 format!("the setting `{}` cannot have a value for a prefix", setting.name());
@@ -46,7 +81,7 @@ impl SettingChange {
 
     /// Returns the write with the same encoding. It cannot name a setting that is newer than [`Setting`].
     pub(crate) fn into_write(self) -> Result<Write, DecodeError> {
-        let Self { setting, prefix, value } = self;
+        let Self { setting, prefix, value, .. } = self;
         Ok(Write::Set { setting: Setting::from_number(setting.number())?, prefix, value })
     }
 
@@ -56,17 +91,25 @@ impl SettingChange {
         encoder.bytes(&self.prefix);
         encoder.bool(self.value.is_some());
         self.value.iter().for_each(|value| encoder.u64(*value));
+        if self.has_schema() {
+            encoder.bytes(&self.schema);
+        }
     }
 
     /// Decodes the fields after the kind of write.
     pub(crate) fn decode(decoder: &mut Decoder) -> Result<Self, DecodeError> {
-        Ok(Self {
+        let mut change = Self {
             setting: SettingId::from_number(decoder.u8("setting")?)?,
             prefix: decoder.bytes("prefix of the setting")?,
             value: match decoder.bool("has value")? {
                 true => Some(decoder.u64("value of the setting")?),
                 false => None,
             },
-        })
+            schema: Bytes::new(),
+        };
+        if change.has_schema() {
+            change.schema = decoder.bytes("schema")?;
+        }
+        Ok(change)
     }
 }

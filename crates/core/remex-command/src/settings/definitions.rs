@@ -4,6 +4,7 @@ use std::fmt;
 use std::ops::RangeInclusive;
 
 use super::unit::Unit;
+use super::value_rules::ValueFormat;
 use crate::{DecodeError, Error, ErrorCode};
 
 /// A setting of the cluster: a value that is part of the replicated state, so it is equal on all nodes.
@@ -17,8 +18,8 @@ use crate::{DecodeError, Error, ErrorCode};
 /// ```text
 /// /// Maximum number of open watches on a node.
 /// WATCHES = Definition {
-///     number: 12,
-///     since: 4,
+///     number: 14,
+///     since: 9,
 ///     name: "max-watches",
 ///     help: "open watches on a node",
 ///     group: Group::General,
@@ -60,6 +61,8 @@ enum Group {
     History,
     /// Only root may change the value, so that the admin of a prefix cannot hide changes.
     Audit,
+    /// A rule for the values of keys. Its number is no quantity: it stands for a format, or is the hash of a schema.
+    Values,
 }
 
 /// Defines a constant for each setting, and the lists of all of them. The reference shows the doc comments.
@@ -241,6 +244,32 @@ settings! {
         // All nodes must keep the same records, so this default is part of the log format.
         default: 64 * MIB,
     };
+
+    /// The format that new values must have: `json`, `yaml`, `toml`, `by-extension` of the key, or `any`.
+    VALUE_FORMAT = Definition {
+        number: 12,
+        since: 9,
+        name: "value-format",
+        help: "refuse values in other formats: json, yaml, toml, by-extension or any",
+        group: Group::Values,
+        allows_prefix: true,
+        unit: Unit::Count,
+        range: 0..=ValueFormat::ALL.len() as u64 - 1,
+        default: ValueFormat::Any as u64,
+    };
+
+    /// A JSON Schema that new values must match.
+    VALUE_SCHEMA = Definition {
+        number: 13,
+        since: 9,
+        name: "value-schema",
+        help: "refuse values that do not match a JSON Schema, such as @schema.json",
+        group: Group::Values,
+        allows_prefix: true,
+        unit: Unit::Count,
+        range: 0..=u64::MAX,
+        default: u64::MAX,
+    };
 }
 
 /// The newest cluster version that a setting needs. Computing it also checks the definitions.
@@ -323,6 +352,20 @@ impl SettingId {
     /// Returns whether the setting limits the history.
     pub fn is_history(self) -> bool {
         self.definition().group == Group::History
+    }
+
+    /// Returns whether the setting is a rule for the values of keys.
+    pub fn is_value_rule(self) -> bool {
+        self.definition().group == Group::Values
+    }
+
+    /// Returns a value as text. Audit records contain this text, so it must be the same in all releases.
+    pub fn format(self, value: u64) -> String {
+        match self {
+            Self::VALUE_FORMAT => ValueFormat::from_number(value).name().to_owned(),
+            Self::VALUE_SCHEMA => format!("the schema {value:016x}"),
+            _ => self.unit().format(value),
+        }
     }
 
     /// Returns the first cluster version with this setting.

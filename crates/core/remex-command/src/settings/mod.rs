@@ -7,3 +7,4 @@ pub mod quota;
 pub(crate) mod stored;
 pub(crate) mod unit;
 pub mod units;
+pub mod value_rules;

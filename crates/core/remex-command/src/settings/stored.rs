@@ -9,6 +9,8 @@ use bytes::Bytes;
 use super::cluster::{Setting, Settings};
 use super::definitions::SettingId;
 use super::quota::Quotas;
+use super::value_rules::{StoredSchema, ValueFormat, ValueRules};
+use crate::SettingChange;
 
 /// The settings that the cluster has stored. It is the successor of [`Settings`], to which it dereferences, and also
 /// has the settings that are not a [`Setting`].
@@ -16,6 +18,7 @@ use super::quota::Quotas;
 pub struct ClusterSettings {
     released: Arc<Settings>,
     later: BTreeMap<(Bytes, SettingId), u64>,
+    value_rules: Arc<ValueRules>,
 }
 
 impl ClusterSettings {
@@ -42,16 +45,33 @@ impl ClusterSettings {
 
     /// Stores a value. `None` removes it.
     pub fn set(&mut self, setting: SettingId, prefix: Bytes, value: Option<u64>) {
-        fn set<K: Ord>(values: &mut BTreeMap<K, u64>, key: K, value: Option<u64>) {
-            match value {
-                Some(value) => values.insert(key, value),
-                None => values.remove(&key),
-            };
+        self.change(&SettingChange::new(setting, prefix, value));
+    }
+
+    /// Like [`ClusterSettings::set`], but also stores the text of a schema.
+    #[doc(hidden)]
+    pub fn change(&mut self, change: &SettingChange) {
+        let SettingChange { setting, value, .. } = *change;
+        // The bytes are copied, because they stay in memory longer than their log entry.
+        let prefix = Bytes::copy_from_slice(&change.prefix);
+        if setting == SettingId::VALUE_FORMAT {
+            let format = value.map(ValueFormat::from_number);
+            set(&mut Arc::make_mut(&mut self.value_rules).formats, prefix.clone(), format);
+        } else if setting == SettingId::VALUE_SCHEMA {
+            let text = Bytes::copy_from_slice(&change.schema);
+            let schema = value.map(|hash| StoredSchema { prefix: prefix.clone(), text, hash });
+            set(&mut Arc::make_mut(&mut self.value_rules).schemas, prefix.clone(), schema);
         }
         match Setting::from_id(setting) {
             Some(it) => set(&mut Arc::make_mut(&mut self.released).values, (prefix, it), value),
             None => set(&mut self.later, (prefix, setting), value),
         }
+    }
+
+    /// Returns the settings `value-format` and `value-schema`.
+    #[doc(hidden)]
+    pub fn value_rules(&self) -> &Arc<ValueRules> {
+        &self.value_rules
     }
 
     /// Replaces the quotas.
@@ -65,6 +85,13 @@ impl ClusterSettings {
     }
 }
 
+fn set<K: Ord, V>(values: &mut BTreeMap<K, V>, key: K, value: Option<V>) {
+    match value {
+        Some(value) => values.insert(key, value),
+        None => values.remove(&key),
+    };
+}
+
 impl Deref for ClusterSettings {
     type Target = Settings;
 
@@ -75,7 +102,7 @@ impl Deref for ClusterSettings {
 
 impl From<Arc<Settings>> for ClusterSettings {
     fn from(released: Arc<Settings>) -> Self {
-        Self { released, later: BTreeMap::new() }
+        Self { released, ..Self::default() }
     }
 }
 

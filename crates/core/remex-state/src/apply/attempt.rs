@@ -1,7 +1,7 @@
 //! [`Attempt`]: decides whether the writes of a proposal happen, and stores and audits the result.
 
 use bytes::Bytes;
-use remex_command::{Applied, Declined, Op, Proposal, Receipt, Replacement};
+use remex_command::{Applied, CheckMark, Declined, Op, Proposal, Receipt, Replacement};
 use remex_engine::Engine;
 use remex_model::auth::Identity;
 use remex_model::{
@@ -89,6 +89,21 @@ impl<E: Engine> Attempt<'_, E> {
         })
     }
 
+    /// Rejects values that their node has not checked against the current rules.
+    pub(super) fn require_mark(&self, op: &Op, mark: Option<CheckMark>) -> Result<(), Stop> {
+        let needed = CheckMark::of(op, self.state.settings().value_rules());
+        if needed.is_none() || needed == mark || self.is_retry() {
+            return Ok(());
+        }
+        Err(CheckMark::outdated().into())
+    }
+
+    /// Returns whether the request gets a stored result, and so writes nothing.
+    fn is_retry(&self) -> bool {
+        let is_known = |key| retry::is_known(&self.state.tables, self.identity.user_id, key);
+        self.request_key.as_ref().is_some_and(is_known)
+    }
+
     /// Adds conditions that must hold.
     pub(super) fn only_if(&mut self, mut conditions: Vec<Condition>) -> &mut Self {
         conditions.append(&mut self.conditions);
@@ -126,8 +141,7 @@ impl<E: Engine> Attempt<'_, E> {
         guard: Guard,
         writes: Vec<Write>,
     ) -> Result<Applied, Stop> {
-        let is_known = |key| retry::is_known(&self.state.tables, self.identity.user_id, key);
-        if !self.request_key.as_ref().is_some_and(is_known) {
+        if !self.is_retry() {
             condition::check_guard(&guard, &self.state.layers)?;
         }
         self.request = guard.request;

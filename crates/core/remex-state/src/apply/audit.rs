@@ -103,7 +103,7 @@ fn describe_setting(
         true => String::new(),
         false => format!(" for the prefix `{}`", String::from_utf8_lossy(prefix)),
     };
-    match value.map(|value| setting.unit().format(value)) {
+    match value.map(|value| setting.format(value)) {
         Some(value) => ("setting.set", format!("set {} to {value}{keys}", setting.name())),
         None => ("setting.unset", format!("unset {}{keys}", setting.name())),
     }

@@ -10,7 +10,8 @@
 //!
 //! Each proposal takes these steps, and writes nothing before the last one:
 //!
-//! 1. `auth` checks its footprint against the permissions, and `read_only` whether a mirror refuses it.
+//! 1. `auth` checks its footprint against the permissions, and `read_only` whether a mirror refuses it. Values under a
+//!    rule need the right [`CheckMark`].
 //! 2. [`apply_op`] selects the code for its operation.
 //! 3. `attempt` answers a retry (the same idempotency key) with the stored result, and checks the conditions.
 //! 4. `plan` selects the branches of transactions, and `quota` checks their effect.
@@ -45,9 +46,12 @@ mod write;
 
 use std::sync::Arc;
 
+pub use adoption::FirstTables;
 use bytes::Bytes;
+pub use operation_counts::OperationCounts;
 use remex_command::{
-    Action, Applied, Declined, EncodedProposal, Irregular, Keys, Op, Proposal, Receipt, Touch,
+    Action, Applied, CheckMark, Declined, EncodedProposal, Irregular, Keys, Op, Proposal, Receipt,
+    Touch,
 };
 use remex_engine::Engine;
 use remex_model::auth::Rules;
@@ -55,6 +59,7 @@ use remex_model::{
     Batch, ClusterSettings, DecodeError, Index, Key, Membership, MembershipChange, MembershipError,
     Origin, ProposalId, RequestKey, Revision, Term, Transaction,
 };
+pub use rewind::{REVIVED_LEASE_MS, Rewound};
 
 use self::attempt::Attempt;
 use self::audit::Sender;
@@ -64,10 +69,6 @@ use crate::error::Fatal;
 use crate::layers::deleted_keys::find_gaps;
 use crate::read::Change;
 use crate::state::State;
-
-pub use adoption::FirstTables;
-pub use operation_counts::OperationCounts;
-pub use rewind::{REVIVED_LEASE_MS, Rewound};
 
 /// Number of commands whose records are prefetched together.
 const PREFETCHED_COMMANDS: usize = 32;
@@ -118,6 +119,7 @@ struct DecodedProposal {
     /// The encoded proposal without its origin, such as the caller and its address. Its hash tells a retry from another request
     /// with the same idempotency key.
     request: Bytes,
+    mark: Option<CheckMark>,
 }
 
 /// Applies an operation whose sender has the permissions for it. `Stop` means that it was declined, or that the node cannot continue.
@@ -322,14 +324,18 @@ impl<E: Engine> State<E> {
     fn apply_proposal(
         &mut self,
         id: ProposalId,
-        DecodedProposal { proposal, request }: DecodedProposal,
+        DecodedProposal { proposal, request, mark }: DecodedProposal,
         entry: &mut AppliedEntry,
     ) -> Result<(), Fatal> {
         // The reads of a transaction change nothing, so only the node that responds to the client executes them.
         let is_own = self.run_id.is_none_or(|own| own == id.run_id());
         let reads = if is_own { Reads::new() } else { Reads::skipped() };
         let updated = updated_key(&proposal.op);
-        let result = Attempt::run(self, proposal, request, reads, &mut entry.changes, apply_op);
+        let execute = |attempt: &mut Attempt<'_, E>, op| {
+            attempt.require_mark(&op, mark)?;
+            apply_op(attempt, op)
+        };
+        let result = Attempt::run(self, proposal, request, reads, &mut entry.changes, execute);
         // A revision that does not come from etcd ends a mirror, because etcd uses the same number for another change.
         mirror::end_after_other_write(&mut self.tables);
         let meta = &mut self.tables.meta;
@@ -348,9 +354,11 @@ impl<E: Engine> State<E> {
 }
 
 fn decode(encoded: &EncodedProposal) -> Result<DecodedProposal, DecodeError> {
-    let (origin, request) = Origin::split(encoded.command.clone())?;
+    let mut command = encoded.command.clone();
+    let mark = CheckMark::take(&mut command)?;
+    let (origin, request) = Origin::split(command)?;
     let proposal = Proposal { origin, ..Proposal::decode(request.clone())? };
-    Ok(DecodedProposal { proposal, request })
+    Ok(DecodedProposal { proposal, request, mark })
 }
 
 /// Returns whether an operation writes its keys without examining them.

@@ -6,7 +6,7 @@
 use bytes::Bytes;
 use remex_command::{Action, Applied, Keys, Op, Proposal, Touch};
 use remex_engine::Engine;
-use remex_model::{Batch, DecodeError, Index, KeyRange, Origin, Revision, Term};
+use remex_model::{Batch, DecodeError, Index, KeyRange, Revision, Term};
 
 use super::Salvage;
 use crate::error::Fatal;
@@ -164,8 +164,7 @@ fn decode(payload: Bytes) -> Result<(u64, Vec<Op>), DecodeError> {
     let batch = Batch::decode(payload)?;
     let mut ops = Vec::new();
     for encoded in &batch.commands {
-        let (_, request) = Origin::split(encoded.command.clone())?;
-        ops.push(Proposal::decode(request)?.op);
+        ops.push(Proposal::decode(encoded.command.clone())?.op);
     }
     Ok((batch.time.wall_ms, ops))
 }

@@ -1,6 +1,7 @@
 //! The settings of the cluster, and the rows of the [`Folders`], to which the history settings of prefixes apply.
 //!
-//! Row values, after the version byte: `u64 value` for a setting, and the encoded [`History`] for a prefix.
+//! Row values, after the version byte: `u64 value` for a setting, and the encoded [`History`] for a prefix. The value of
+//! `value-schema` is a hash, and `bytes schema` follows it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,7 +10,7 @@ use bytes::Bytes;
 use remex_engine::{Engine, EngineError, RowSink};
 use remex_model::expendable::ExpendableKeys;
 use remex_model::quota::Quotas;
-use remex_model::{ClusterSettings, Revision, Setting, SettingChange, SettingId};
+use remex_model::{ClusterSettings, Encoder, Revision, Setting, SettingChange, SettingId};
 
 use super::folders::Folders;
 use super::history::History;
@@ -66,8 +67,7 @@ impl StoredSettings {
                 let history = rows::decode_value("prefixes", value, History::decode)?;
                 prefixes.insert(key.slice(1..), history);
             } else {
-                let (setting, prefix, value) = decode(&key, value)?;
-                settings.set(setting, prefix, Some(value));
+                settings.change(&decode(&key, value)?);
             }
         }
         let settings = Arc::new(settings);
@@ -81,12 +81,12 @@ impl StoredSettings {
 
     /// Changes a setting. `None` removes its value.
     pub(crate) fn set(&mut self, change: SettingChange, meta: &mut Meta) {
-        let SettingChange { setting, prefix, value, .. } = change;
+        let SettingChange { setting, prefix, value, .. } = change.clone();
         meta.digest.setting(setting, &prefix, value);
         let settings = Arc::make_mut(&mut self.current);
         // The key is copied, because it stays in memory longer than its log entry.
         let id = (Bytes::copy_from_slice(&prefix), setting);
-        settings.set(setting, id.0.clone(), value);
+        settings.change(&change);
         self.unwritten.insert(id.clone());
         self.audits_keys = settings.audits_keys();
         let prefix = id.0;
@@ -113,7 +113,11 @@ impl StoredSettings {
         let changed = std::mem::take(&mut self.unwritten).into_iter();
         let values = changed.map(|(prefix, setting)| {
             let key = [&[rows::SETTINGS, setting.number()], &prefix[..]].concat();
-            (key, self.current.stored(setting, &prefix))
+            let schema = match setting {
+                SettingId::VALUE_SCHEMA => self.current.value_rules().schema_text(&prefix).cloned(),
+                _ => None,
+            };
+            (key, self.current.stored(setting, &prefix).map(|value| SettingRow { value, schema }))
         });
         let values = values.collect();
         SettingRows { values, prefixes: self.folders.take_unwritten(store) }
@@ -121,24 +125,45 @@ impl StoredSettings {
 }
 
 /// Returns the setting, the prefix and the value in a row of `settings`.
-pub(crate) fn decode(key: &Bytes, row: Bytes) -> Result<(SettingId, Bytes, u64), Fatal> {
+pub(crate) fn decode(key: &Bytes, row: Bytes) -> Result<SettingChange, Fatal> {
     let setting = SettingId::from_number(*key.get(1).ok_or_else(|| rows::bad_key("settings"))?);
     let setting = setting.map_err(|source| Fatal::Row { table: "settings", source })?;
-    Ok((setting, key.slice(2..), rows::decode_value("settings", row, |row| row.u64("setting"))?))
+    rows::decode_value("settings", row, |row| {
+        let mut change = SettingChange::new(setting, key.slice(2..), Some(row.u64("setting")?));
+        if change.has_schema() {
+            change.schema = row.bytes("schema")?;
+        }
+        Ok(change)
+    })
+}
+
+#[derive(Debug)]
+struct SettingRow {
+    value: u64,
+    schema: Option<Bytes>,
+}
+
+impl SettingRow {
+    fn encode(&self, encoder: &mut Encoder<'_>) {
+        encoder.u64(self.value);
+        if let Some(schema) = &self.schema {
+            encoder.bytes(schema);
+        }
+    }
 }
 
 /// The rows that a flush must write. `None` deletes the row.
 #[derive(Debug)]
 pub(super) struct SettingRows {
     /// The values by their row keys.
-    values: BTreeMap<Vec<u8>, Option<u64>>,
+    values: BTreeMap<Vec<u8>, Option<SettingRow>>,
     prefixes: BTreeMap<Bytes, Option<History>>,
 }
 
 impl SettingRows {
     pub(super) fn fill(&self, sink: &mut dyn RowSink) -> Result<(), EngineError> {
-        let values = self.values.iter().map(|(key, value)| (key, *value));
-        rows::fill(values, |value, encoder| encoder.u64(value), sink)?;
+        let values = self.values.iter().map(|(key, value)| (key, value.as_ref()));
+        rows::fill(values, SettingRow::encode, sink)?;
         let key = |prefix: &[u8]| [&[rows::PREFIXES], prefix].concat();
         let histories = self.prefixes.iter().map(|(prefix, it)| (key(prefix), it.as_ref()));
         rows::fill(histories, History::encode, sink)

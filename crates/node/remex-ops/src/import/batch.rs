@@ -14,6 +14,7 @@ use super::grants::{Grants, NeededLease};
 use crate::Call;
 use crate::diff::{self, KeyDifference};
 use crate::side_effects::{SideEffect, SideEffects, is_lock};
+use crate::value_check::check_preview;
 
 /// Maximum size of the lines of a batch. Only the line of a value above [`Limits::VALUE_BYTES_CEILING`] can be longer.
 pub const BODY_BYTES_MAX: usize = Limits::REQUEST_BYTES_CEILING;
@@ -167,6 +168,8 @@ impl Batch {
                 "the import writes {data_bytes} bytes, but the cluster setting max-request-bytes is {bytes}"
             )));
         }
+        // Otherwise a bad value in a later batch would leave the import half written.
+        check_preview(&follow_up, &batch.command.writes).await?;
         Ok(batch)
     }
 

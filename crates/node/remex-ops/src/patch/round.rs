@@ -230,9 +230,14 @@ impl Waiter {
             Step::Put(base, NewValue { bytes, number }) => {
                 let PatchRequest { key, request_key, .. } = PatchRequest::clone(&self.request);
                 let value = Value::json(bytes);
+                let is_from_stored = matches!(base, Base::Absent | Base::Revision(_));
                 let command = ExtendedCommand::update(request_key, fingerprint, key, value, base);
                 match self.call.write_extended(command).await {
                     Ok(Outcome::Refused(_)) => return Progress::Refused(self),
+                    // The value violates a schema, but the cause may be an earlier patch of this round.
+                    Err(error) if error.code == ErrorCode::BadRequest && !is_from_stored => {
+                        return Progress::Waits(self);
+                    }
                     Ok(outcome) if is_stored_failure(&outcome) => (Err(failed_before()), None),
                     result => (result.map_err(ExtendedError::from), number),
                 }

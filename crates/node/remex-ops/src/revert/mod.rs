@@ -200,6 +200,8 @@ async fn execute(
         if revert.is_dry_run && saved.is_some() && result.count > 0 {
             let command = Command { writes: plan.writes(), ..Command::default() };
             Call::written(follow_up.check_write(command.into(), false).await?.outcome)?;
+        } else if revert.is_dry_run {
+            crate::value_check::check_preview(&follow_up, &plan.writes()).await?;
         }
         // Even without changes, only a write can check `if_revision`, and store the idempotency key.
         let has_effect = result.count > 0 || revert.if_revision.is_some() || request.key.is_some();

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
-use remex_command::{Applied, Declined, Op, Proposal, Receipt, Touch};
+use remex_command::{Applied, CheckMark, Declined, Op, Proposal, Receipt, Touch};
 use remex_model::{Caller, ClusterVersion, Context, Effect, Encoder, Error, ErrorCode, Failure};
 use tokio::sync::oneshot;
 
@@ -15,6 +15,7 @@ use crate::replica::handle::{ReplicaHandle, RequestFailure, remaining_time};
 use crate::requests::handler::RequestHandler;
 use crate::requests::queue::SHORT_WRITE_BYTES_MAX;
 use crate::shared::driver_inbox::{Input, ResponseSender};
+use crate::unpoisoned::read;
 
 /// Disk space that a write needs, as a multiple of its size. It is written to the log first and to the engine
 /// later.
@@ -36,15 +37,36 @@ struct PendingWrite {
     is_in_doubt: bool,
 }
 
+impl PendingWrite {
+    /// Replaces the mark in front of the command, and returns the previous one.
+    fn replace_mark(&mut self, mark: Option<CheckMark>) -> Option<CheckMark> {
+        let previous = CheckMark::take(&mut self.command).expect("this node has encoded the mark");
+        if let Some(mark) = mark {
+            self.command = mark.attach(&self.command);
+        }
+        previous
+    }
+}
+
 impl RequestHandler {
     /// Proposes a command, and returns its result.
-    ///
-    /// The function is not `async`, so that it encodes and drops the proposal at once. The request may wait for seconds, and
-    /// its values must not be in memory twice for that time.
     pub(crate) fn commit(
         &self,
         context: &Context<'_>,
+        proposal: Proposal,
+    ) -> impl Future<Output = Result<Receipt, Error>> {
+        self.commit_marked(context, proposal, None)
+    }
+
+    /// Like [`Self::commit`], for a command whose values may have passed [`Self::check_values`].
+    ///
+    /// The function is not `async`, so that it encodes and drops the proposal at once. The request may wait for seconds, and
+    /// its values must not be in memory twice for that time.
+    pub(super) fn commit_marked(
+        &self,
+        context: &Context<'_>,
         mut proposal: Proposal,
+        mark: Option<CheckMark>,
     ) -> impl Future<Output = Result<Receipt, Error>> {
         let has_origin = self.needs_origin(context, &proposal.op);
         proposal.origin =
@@ -57,6 +79,7 @@ impl RequestHandler {
             is_repeatable: proposal.request_key.is_some(),
             is_in_doubt: false,
         };
+        write.replace_mark(mark);
         async move {
             match self.propose(context, &mut write).await {
                 Err(error) if write.is_in_doubt => Err(error.effect_unknown()),
@@ -81,7 +104,7 @@ impl RequestHandler {
         context: &Context<'_>,
         write: &mut PendingWrite,
     ) -> Result<Receipt, Error> {
-        let _active = self.enter_queue(context, write.command.len()).await?;
+        let mut active = self.enter_queue(context, write.command.len()).await?;
         loop {
             let replica = self.wait_until_proposable(context, write).await?;
             let (reply, replied) = oneshot::channel();
@@ -112,6 +135,13 @@ impl RequestHandler {
                 self.measurements.commit.record(begun.elapsed());
                 return Ok(receipt);
             };
+            if error.code == CheckMark::OUTDATED {
+                // The check may be slow, and needs a place in the queue for its own read.
+                drop(active);
+                Box::pin(self.renew_mark(context, &replica, write)).await?;
+                active = Box::pin(self.enter_queue(context, write.command.len())).await?;
+                continue;
+            }
             // The rules at the position of the entry have rejected the command. If this node did not know yet that the
             // cluster has users, it has left out the sender, and the command deserves another attempt.
             let lacks_origin = !write.has_origin && context.caller != Caller::Anonymous;
@@ -151,13 +181,30 @@ impl RequestHandler {
         Ok(replica)
     }
 
+    /// Checks the values again after a rule for them has changed. The replica has applied the rejected entry, so it knows that rule.
+    async fn renew_mark(
+        &self,
+        context: &Context<'_>,
+        replica: &ReplicaHandle,
+        write: &mut PendingWrite,
+    ) -> Result<(), Error> {
+        let proposal =
+            Proposal::decode(write.command.clone()).expect("this node has applied the command");
+        let rules = Arc::clone(read(&replica.state).settings().value_rules());
+        let mark = self.check_values(context, &proposal, rules).await?;
+        write.replace_mark(mark);
+        Ok(())
+    }
+
     /// Puts the origin in front of a command that is already encoded.
     fn add_origin(&self, context: &Context<'_>, write: &mut PendingWrite) {
+        let mark = write.replace_mark(None);
         let mut bytes = Vec::new();
         self.origin_for_log(context).encode(&mut Encoder::new(&mut bytes));
         bytes.extend_from_slice(&write.command);
         write.command = bytes.into();
         write.has_origin = true;
+        write.replace_mark(mark);
     }
 
     /// Waits until enough nodes have joined a node that was restored from a snapshot.

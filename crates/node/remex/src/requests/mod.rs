@@ -34,6 +34,7 @@ pub(crate) mod tables;
 #[cfg(test)]
 mod tests;
 pub(crate) mod users;
+mod value_check;
 pub(crate) mod value_files;
 pub(crate) mod watcher;
 mod write;

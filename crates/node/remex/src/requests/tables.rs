@@ -39,7 +39,7 @@ const ERASED_KEYS: Table = Table {
     cause: RefusalCause::ForgetTable,
 };
 
-/// Each of these prefixes costs some time for every write. The history and the audit log have one such table each.
+/// Each of these prefixes costs some time for every write. The history, the audit log and the rules for values have one such table each.
 const PREFIXES: Table = Table {
     max: 100,
     shared: 100,
@@ -102,10 +102,11 @@ impl RequestHandler {
         let replica = Box::pin(self.local_replica(context)).await?;
         let state = read(&replica.state);
         for (setting, prefix) in values {
-            let alike = state
-                .settings()
-                .all()
-                .filter(|(known, it, _)| !known.is_empty() && it.is_audit() == setting.is_audit());
+            let alike = state.settings().all().filter(|(known, it, _)| {
+                !known.is_empty()
+                    && it.is_audit() == setting.is_audit()
+                    && it.is_value_rule() == setting.is_value_rule()
+            });
             let known: BTreeSet<_> = alike.map(|(known, ..)| (known, 1)).collect();
             addition.check(&PREFIXES, known, prefix)?;
             if setting.is_history() {

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use remex_command::Proposal;
+use remex_command::{Op, Proposal, SettingChange, SettingId};
 use remex_model::auth::{Name, Permission, RuleChange, TokenHash, Verb};
 use remex_model::{
     Caller, Command, Context, ErrorCode, KeyRange, List, NodeId, SESSION_ID_MIN, Value, Write,
@@ -133,4 +133,32 @@ async fn late_read_reports_no_leader_only_if_the_leader_is_unreachable() {
     let leaders = [replica.cluster.local_member.id, NodeId(7)];
     let codes = leaders.map(|leader| unconfirmed(&replica.cluster, leader).code);
     assert_eq!(codes, [ErrorCode::Timeout, ErrorCode::NoLeader]);
+}
+
+/// Each write passes a node that still has the rules from before the last change.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn lagging_node_decides_by_the_current_value_rules() {
+    let directory = tempfile::tempdir().unwrap();
+    let node = Node::open(Config::new(directory.path())).await.unwrap();
+    enable_users(&node).await;
+    let requests = &node.node_context.requests;
+    let write = async |op: Op| requests.write(&context("ada"), op.into()).await;
+    for (format, good, bad) in
+        [("yaml", "a: 1", "["), ("json", "1", "a: 1"), ("toml", "a = 1", "1")]
+    {
+        let replica = requests.ready_replica().unwrap();
+        let outdated = read(&replica.state).settings().clone();
+        let change = SettingChange::parse(SettingId::VALUE_FORMAT, "a".into(), format).unwrap();
+        write(Op::Settings(vec![change])).await.unwrap();
+        // After one more entry, the driver has certainly published the change.
+        write(Op::put("b".into(), "".into())).await.unwrap();
+        requests.limits.apply(&outdated);
+
+        assert!(write(Op::put("a".into(), good.into())).await.unwrap().applied.has_taken_effect());
+        assert_eq!(
+            write(Op::put("a".into(), bad.into())).await.unwrap_err().code,
+            ErrorCode::BadRequest
+        );
+    }
+    node.shutdown().await.unwrap();
 }

@@ -1,7 +1,7 @@
 //! The path of every write of a client.
 //!
 //! 1. [`Path::of`] decides how the node carries out the operation: as one proposal, in several steps, or as a read.
-//! 2. The node *admits* the write: it checks permissions, rates and limits.
+//! 2. The node *admits* the write: it checks permissions, rates and limits, and the rules for values.
 //! 3. The write waits if it would disturb other clients. Its *turn* is a place in this queue, not a turn of the replica.
 //! 4. It takes its path. All paths that change something end in [`RequestHandler::commit`].
 //!
@@ -25,6 +25,7 @@ use tokio::sync::SemaphorePermit;
 use crate::requests::cluster_settings::default_value;
 use crate::requests::handler::RequestHandler;
 use crate::requests::tables::Addition;
+use crate::requests::value_check::check_schemas;
 use crate::unpoisoned::read;
 
 /// How the node carries out an operation.
@@ -122,6 +123,12 @@ impl RequestHandler {
         let path = Path::of(&proposal.op);
         // `_addition` and `_permit` hold the write's share of common limits until it has a result.
         let (identity, _addition) = self.admit_write(context, &proposal, path).await?;
+        // This comes before all queues, so that a slow check holds no place in them.
+        let mut mark = None;
+        if self.limits.has_value_rule(&proposal.op) {
+            let rules = self.limits.value_rules.load_full();
+            mark = Box::pin(self.check_values(context, &proposal, rules)).await?;
+        }
         let _permit = if path.takes_turns() {
             self.wait_for_turn(context, &identity, &proposal).await?
         } else {
@@ -156,7 +163,9 @@ impl RequestHandler {
                 unset_to_default(&mut proposal.op);
                 self.commit(context, proposal).await
             }
-            Path::Commit | Path::Renewal | Path::Forget => self.commit(context, proposal).await,
+            Path::Commit | Path::Renewal | Path::Forget => {
+                self.commit_marked(context, proposal, mark).await
+            }
         }
     }
 
@@ -191,6 +200,8 @@ impl RequestHandler {
         let path = Path::of(&proposal.op);
         let (identity, _addition) = self.admit_write(context, &proposal, path).await?;
         let replica = self.wait_readable(context, None).await?;
+        let rules = Arc::clone(read(&replica.state).settings().value_rules());
+        self.check_values(context, &proposal, rules).await?;
         if self.must_measure(&proposal.op) {
             self.check_work(context, &identity, &proposal).await?;
         }
@@ -226,6 +237,9 @@ impl RequestHandler {
         let counted = self.limits.quotas.admit_op(context, &identity, op);
         counted.map_err(|error| self.limits.refusals.note(error))?;
         self.check_limits(proposal)?;
+        if matches!(path, Path::Settings) {
+            Box::pin(check_schemas(context, op)).await?;
+        }
         // The number of prefixes with settings is limited, and so is that of leases. Each user gets only a share.
         let values = op.footprint().filter_map(setting_value).collect();
         let addition = self.admit_prefixes(context, values).await?;

@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use arc_swap::ArcSwap;
-use remex_model::{Limits, Settings};
+use remex_command::{CheckMark, Op};
+use remex_model::value_rules::ValueRules;
+use remex_model::{ClusterSettings, Limits};
 use tokio::sync::Mutex;
 
 use crate::shared::contested_keys::ContestedKeys;
@@ -27,6 +29,7 @@ pub(crate) struct NodeLimits {
     /// Each write that needs the replaced records holds a clone.
     pub(crate) needs_previous: Arc<()>,
     audits_keys: AtomicBool,
+    pub(crate) value_rules: ArcSwap<ValueRules>,
 }
 
 impl NodeLimits {
@@ -41,6 +44,7 @@ impl NodeLimits {
             contested_keys: ContestedKeys::default(),
             table_turn: Mutex::default(),
             audits_keys: AtomicBool::new(false),
+            value_rules: ArcSwap::default(),
         }
     }
 
@@ -48,13 +52,19 @@ impl NodeLimits {
         self.current.load_full()
     }
 
-    /// See [`Settings::audits_keys`].
+    /// See [`remex_model::Settings::audits_keys`].
     pub(crate) fn audits_keys(&self) -> bool {
         self.audits_keys.load(Ordering::Relaxed)
     }
 
+    /// Returns whether a rule that this node knows applies to a value of the operation.
+    pub(crate) fn has_value_rule(&self, op: &Op) -> bool {
+        CheckMark::of(op, &self.value_rules.load()).is_some()
+    }
+
     /// Applies the stored settings of the cluster.
-    pub(crate) fn apply(&self, settings: &Settings) {
+    pub(crate) fn apply(&self, settings: &ClusterSettings) {
+        self.value_rules.store(Arc::clone(settings.value_rules()));
         self.current.store(Arc::new(settings.limits(&self.own)));
         if self.quotas.apply(&settings.quotas) {
             self.refusals.clear_quotas();

@@ -11,3 +11,17 @@ async fn changed_setting_limits_next_write() {
     assert_eq!(store.put("a", "1234").await.unwrap_err().code, ErrorCode::ValueTooLarge);
     store.close().await.unwrap();
 }
+
+#[tokio::test]
+async fn schema_refuses_values_also_after_a_restart() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = alone(folder.path()).await;
+    store.change_prefix_setting("a", "value-schema", Some(r#"{"maximum":5}"#)).await.unwrap();
+    store.close().await.unwrap();
+    let store = alone(folder.path()).await;
+    store.put("a", "5").await.unwrap();
+    assert_eq!(store.put("a", "6").await.unwrap_err().code, ErrorCode::BadRequest);
+    store.change_prefix_setting("a", "value-schema", None).await.unwrap();
+    store.put("a", "6").await.unwrap();
+    store.close().await.unwrap();
+}

@@ -7,7 +7,7 @@ import { fill, h, set } from '../dom.js';
 import { ask, field, form, input, messageField, select } from '../forms.js';
 import { go } from '../route.js';
 import { session } from '../session.js';
-import { button, loading, notice, toast } from '../ui.js';
+import { button, loading, notice, prose, sentence, toast } from '../ui.js';
 import { compact, indent, jsonError, showValue, valueOf } from '../value.js';
 
 /** @import {Bytes} from '../bytes.js' */
@@ -22,6 +22,9 @@ import { compact, indent, jsonError, showValue, valueOf } from '../value.js';
  * @property {string | undefined} user
  * @property {number} revision of the value on which the text is based, or 0 for a new key
  */
+
+/** The pause in typing after which the editor asks the cluster about the text. */
+const PREVIEW_DELAY_MS = 400;
 
 /** @type {Map<string, string>} The drafts that exceed the storage of the tab. */
 const largeDrafts = new Map();
@@ -119,6 +122,22 @@ function showConflict(key, base, theirs, text) {
 }
 
 /**
+ * Finds out what saving would do. It ignores failures such as an outage, because saving reports them.
+ * @param {Bytes} key
+ * @param {{body: string, headers: Record<string, string>}} content
+ * @param {string | undefined} lease
+ * @returns {Promise<{refusal: string | null, difference: Child}>}
+ */
+async function preview(key, content, lease) {
+  const checking = call('PUT', KEY_PATH, { ...content, query: { name: key, lease, dry_run: true } })
+    .then(() => null, (error) => (hasStatus(error, 400) || hasStatus(error, 413) ? error.message : null));
+  const show = (/** @type {Comparison} */ { items, from }) =>
+    items.map((it) => [h('h3', {}, 'Difference from the stored value'), showDifference(it, from, { hasKey: false })]);
+  const comparing = call('POST', '/v1/diff', { query: { lines: true }, json: { key: toWire(key), text: content.body } }).then(show, () => null);
+  return { refusal: await checking, difference: await comparing };
+}
+
+/**
  * @param {{key: Bytes, item: Item | null, isNew: boolean}} target with `isNew`, the key is only a proposed beginning
  * @returns {HTMLElement}
  */
@@ -148,24 +167,47 @@ export function editor({ key, item, isNew }) {
     fill(set(validation, { class: isShown ? 'invalid' : 'muted' }), isShown ? `Not valid JSON: ${error}` : !error && type.value === 'JSON' && 'Valid JSON');
     return error;
   };
+  const targetKey = () => (isNew ? fromText(name.value) : key);
+  const content = () => {
+    const isJson = type.value === 'JSON';
+    const body = isCompact && isJson ? compact(text.value) : hasCrlf ? text.value.replaceAll('\n', '\r\n') : text.value;
+    return { body, headers: { 'Content-Type': isJson ? 'application/json' : 'application/octet-stream' } };
+  };
+
+  const change = h('div', { class: 'stack' });
+  let previewTimer = 0;
+  const showPreview = async () => {
+    const timer = previewTimer;
+    if (!text.isConnected || validate() !== null || !isWritable(targetKey())) return void fill(change);
+    const { refusal, difference } = await preview(targetKey(), content(), item?.lease);
+    // The user has typed again in the meantime.
+    if (timer !== previewTimer) return;
+    fill(change, difference);
+    if (refusal === null) return;
+    set(text, { 'aria-invalid': 'true' });
+    fill(set(validation, { class: 'invalid' }), prose(sentence(refusal)));
+  };
+  const schedulePreview = () => {
+    clearTimeout(previewTimer);
+    previewTimer = setTimeout(showPreview, PREVIEW_DELAY_MS);
+  };
   const remember = () => {
     storeDraft(slot, Object.assign(draft, { name: name.value, text: text.value, type: type.value }));
     validate();
+    schedulePreview();
   };
   name.oninput = text.oninput = type.oninput = remember;
   validate();
+  if (hasDraft(slot)) schedulePreview();
 
   const why = messageField();
   /** @type {(base: Item | null, revision: number) => Promise<void>} Writes unless the key has changed since the revision. */
   const save = async (base, revision) => {
-    const [target, error, isJson] = [isNew ? fromText(name.value) : key, validate(), type.value === 'JSON'];
-    if (error !== null) throw new Error('the value is not valid JSON: correct it, or save it as text');
+    const target = targetKey();
+    if (validate() !== null) throw new Error('the value is not valid JSON: correct it, or save it as text');
     if (!isWritable(target)) throw new Error('the console cannot write a key with this name');
-    const body = isCompact && isJson ? compact(text.value) : hasCrlf ? text.value.replaceAll('\n', '\r\n') : text.value;
-    const headers = {
-      'Content-Type': isJson ? 'application/json' : 'application/octet-stream',
-      ...(revision ? { 'If-Match': `"${revision}"` } : { 'If-None-Match': '*' }),
-    };
+    const { body, headers } = content();
+    Object.assign(headers, revision ? { 'If-Match': `"${revision}"` } : { 'If-None-Match': '*' });
     const finish = (/** @type {{revision: number}} */ written) => {
       storeDraft(slot, null);
       announce(target, `Saved ${display(target)} as revision ${written.revision}.`);
@@ -205,6 +247,8 @@ export function editor({ key, item, isNew }) {
     others: [overwrite, button('Cancel', discard)],
     action: () => save(item, draft.revision),
   });
+  // The difference is below the buttons, so that they do not move while the user aims at them.
+  element.append(change);
   text.onkeydown = (event) => {
     if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) element.requestSubmit();
   };

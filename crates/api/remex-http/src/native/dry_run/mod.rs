@@ -18,6 +18,7 @@ use super::convert;
 use super::query::Query;
 use super::response::{self, HandlerResult};
 use super::wire::DryRunBody;
+use crate::conventions::Problem;
 
 /// Parses a query that has only the switches `dry_run` and `pretty`.
 pub(super) fn switches(query: Option<&str>) -> Result<(bool, bool), Error> {
@@ -37,6 +38,15 @@ pub(super) async fn write(
     wants_previous: bool,
     is_pretty: bool,
 ) -> HandlerResult {
+    Ok(respond(describe(call, command, wants_previous).await?, is_pretty))
+}
+
+/// Returns the body for [`write()`].
+pub(super) async fn describe(
+    call: &Call,
+    command: ExtendedCommand,
+    wants_previous: bool,
+) -> Result<DryRunBody, Problem> {
     let Forecast { outcome, branches, .. } =
         call.check_write(command.clone(), wants_previous).await?;
     let (command, changes) = command.into_parts();
@@ -56,5 +66,5 @@ pub(super) async fn write(
             changes.iter().flat_map(|it| settings::change(&stored, it)).collect::<Vec<_>>().into()
         }
     };
-    Ok(respond(DryRunBody { revision: Some(revision.get()), ..body }, is_pretty))
+    Ok(DryRunBody { revision: Some(revision.get()), ..body })
 }

@@ -15,6 +15,8 @@ pub(super) fn change(stored: &ClusterSettings, change: &SettingChange) -> Vec<St
     changed.set(setting, change.prefix.clone(), change.value);
     let [old, new] = [stored, &changed].map(|it| effective_value(it, setting, &change.prefix));
     let [from, to] = [old, new].map(|value| match value {
+        u64::MAX if setting.is_value_rule() => "none".to_owned(),
+        value if setting.is_value_rule() => setting.format(value),
         u64::MAX => "unlimited".to_owned(),
         value => setting.unit().describe(value),
     });

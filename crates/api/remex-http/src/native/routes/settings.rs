@@ -1,4 +1,4 @@
-//! `/v1/settings`: limits and retention, which are equal on all nodes.
+//! `/v1/settings`: limits, retention and rules for values, which are equal on all nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,15 +12,13 @@ use remex_input::hint::for_http;
 use remex_model::{ClusterSettings, Error, ErrorCode, ExtendedCommand, SettingChange, SettingId};
 use remex_ops::Call;
 use remex_ops::json::Plain;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use super::body;
 use crate::conventions::Problem;
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
-use crate::native::{convert, dry_run, idempotency};
-
-const VALUE_HINT: &str = "use a value such as 2h, 16KiB, 1000 or on";
+use crate::native::{convert, dry_run, idempotency, violations};
 
 /// Lists all settings that have a value, and with `describe` the definitions of all settings.
 pub(crate) async fn list(Extension(call): Extension<Call>, uri: Uri) -> HandlerResult {
@@ -28,8 +26,9 @@ pub(crate) async fn list(Extension(call): Extension<Call>, uri: Uri) -> HandlerR
     let settings = call.settings().await?;
     let of_prefix = |prefix: &Bytes| {
         let values = settings.all().filter(|(other, ..)| *other == prefix);
-        let value =
-            |(_, it, value): (_, SettingId, _)| (it.name().to_owned(), value_json(it, value));
+        let value = |(_, it, value): (_, SettingId, _)| {
+            (it.name().to_owned(), stored_json(&settings, it, prefix, value))
+        };
         Value::Object(values.map(value).collect())
     };
     let prefixes: BTreeSet<&Bytes> = settings.all().map(|(prefix, ..)| prefix).collect();
@@ -48,7 +47,7 @@ pub(crate) async fn list(Extension(call): Extension<Call>, uri: Uri) -> HandlerR
 
 fn describe(setting: SettingId) -> Value {
     let default = Some(setting.default_value()).filter(|value| *value != u64::MAX);
-    serde_json::json!({
+    json!({
         "name": setting.name(),
         "description": setting.description(),
         "default": default.map(|value| value_json(setting, value)),
@@ -79,19 +78,21 @@ pub(crate) async fn change(
             error.code = ErrorCode::BadRequest;
             error
         })?;
-        let value = parse_value(setting, json.to_string().trim_matches('"'))?;
-        *json = value_json(setting, value);
-        changes.push(SettingChange::new(setting, prefix.clone(), Some(value)));
+        let change = parse_change(setting, prefix.clone(), &json.to_string())?;
+        *json = changed_json(&change);
+        changes.push(change);
     }
-    set(&call, &parts, changes).await?;
+    set(&call, &parts, changes.clone()).await?;
+    if let Some(rule) = changes.iter().find(|change| change.setting.is_value_rule()) {
+        values.insert("violations".to_owned(), json!(violations::find_after(&call, rule).await));
+    }
     Ok(response::json(StatusCode::OK, &values, is_pretty))
 }
 
-fn parse_value(setting: SettingId, text: &str) -> Result<u64, Error> {
-    setting.unit().parse(text).map_err(|reason| {
-        let detail = format!("`{text}` is not a valid value for `{}`: {reason}", setting.name());
-        Error::new(ErrorCode::BadRequest, detail).hint(VALUE_HINT)
-    })
+/// Parses a value, which may be in a JSON string.
+fn parse_change(setting: SettingId, prefix: Bytes, text: &str) -> Result<SettingChange, Error> {
+    let unquoted = serde_json::from_str::<String>(text);
+    SettingChange::parse(setting, prefix, unquoted.as_deref().unwrap_or(text.trim_matches('"')))
 }
 
 /// Shows, changes or removes the value of one setting.
@@ -102,31 +103,49 @@ pub(crate) async fn one(
     body: Body,
 ) -> HandlerResult {
     let setting = SettingId::from_name(&name)?;
-    let is_read = parts.method.is_safe();
-    let known: &[_] =
-        if is_read { &["prefix", "pretty"] } else { &["prefix", "dry_run", "pretty"] };
+    let known: &[_] = match parts.method {
+        Method::PUT => &["prefix", "dry_run", "cursor", "pretty"],
+        Method::DELETE => &["prefix", "dry_run", "pretty"],
+        _ => &["prefix", "pretty"],
+    };
     let query = Query::parse(parts.uri.query(), known)?;
-    let (prefix, is_pretty) = (query.text("prefix").unwrap_or_default(), query.flag("pretty")?);
-    let prefix = Bytes::copy_from_slice(prefix.as_bytes());
-    let value = match parts.method {
-        Method::DELETE => None,
+    let is_pretty = query.flag("pretty")?;
+    let prefix = Bytes::copy_from_slice(query.text("prefix").unwrap_or_default().as_bytes());
+    let change = match parts.method {
+        Method::DELETE => SettingChange::new(setting, prefix, None),
         Method::PUT => {
             let text = body::bytes(&call, &parts, body).await?;
-            let text = std::str::from_utf8(&text).unwrap_or_default().trim().trim_matches('"');
-            Some(parse_value(setting, text)?)
+            parse_change(setting, prefix, str::from_utf8(&text).unwrap_or_default().trim())?
         }
-        _ => Some(stored(&*call.settings().await?, setting, &prefix)?),
+        _ => {
+            let settings = call.settings().await?;
+            let value =
+                stored_json(&settings, setting, &prefix, stored(&settings, setting, &prefix)?);
+            return Ok(response::json(
+                StatusCode::OK,
+                &json!({ "name": name, "value": value }),
+                is_pretty,
+            ));
+        }
     };
-    if !is_read {
-        let changes = vec![SettingChange::new(setting, prefix, value)];
-        if query.flag("dry_run")? {
-            let command = ExtendedCommand::change_settings(changes, None);
-            return dry_run::write(&call, command, false, is_pretty).await;
-        }
-        set(&call, &parts, changes).await?;
+    if query.flag("dry_run")? {
+        let command = ExtendedCommand::change_settings(vec![change.clone()], None);
+        let mut body = dry_run::describe(&call, command, false).await?;
+        body.violations = violations::find(&call, &change, query.text("cursor")).await?;
+        return Ok(dry_run::respond(body, is_pretty));
     }
-    let Some(value) = value else { return Ok(response::empty(StatusCode::NO_CONTENT)) };
-    let body = BTreeMap::from([("name", name.into()), ("value", value_json(setting, value))]);
+    if query.text("cursor").is_some() {
+        let error = Error::new(ErrorCode::BadRequest, "only a dry run can have a `cursor`");
+        return Err(error.hint("add the parameter `dry_run`").into());
+    }
+    set(&call, &parts, vec![change.clone()]).await?;
+    if change.value.is_none() {
+        return Ok(response::empty(StatusCode::NO_CONTENT));
+    }
+    let mut body = json!({ "name": name, "value": changed_json(&change) });
+    if let Some(violations) = violations::find_after(&call, &change).await {
+        body["violations"] = json!(violations);
+    }
     Ok(response::json(StatusCode::OK, &body, is_pretty))
 }
 
@@ -136,9 +155,9 @@ fn stored(settings: &ClusterSettings, setting: SettingId, prefix: &Bytes) -> Res
             true => format!("`{}` has no value in this cluster", setting.name()),
             false => format!("`{}` has no value for this prefix", setting.name()),
         };
-        Error::new(ErrorCode::NotFound, detail).hint(for_http(
-            "each node uses its own option; for all stored values, send GET /v1/settings",
-        ))
+        let fallback = if setting.is_value_rule() { "" } else { "each node uses its own option; " };
+        Error::new(ErrorCode::NotFound, detail)
+            .hint(for_http(format!("{fallback}for all stored values, send GET /v1/settings")))
     })
 }
 
@@ -148,8 +167,25 @@ async fn set(call: &Call, parts: &Parts, changes: Vec<SettingChange>) -> Result<
     convert::written(call.write_extended(command).await?, &[]).map(drop)
 }
 
-/// Returns a number, or text with a unit.
+/// A schema is a string, because released clients expect no other values than strings and numbers.
+fn stored_json(settings: &ClusterSettings, setting: SettingId, prefix: &[u8], value: u64) -> Value {
+    match settings.value_rules().schema_text(prefix) {
+        Some(schema) if setting == SettingId::VALUE_SCHEMA => {
+            String::from_utf8_lossy(schema).into()
+        }
+        _ => value_json(setting, value),
+    }
+}
+
+fn changed_json(change: &SettingChange) -> Value {
+    if change.has_schema() {
+        return String::from_utf8_lossy(&change.schema).into();
+    }
+    change.value.map(|value| value_json(change.setting, value)).into()
+}
+
+/// Returns a number, a name, or text with a unit.
 fn value_json(setting: SettingId, value: u64) -> Value {
-    let text = setting.unit().format(value);
+    let text = setting.format(value);
     text.parse::<u64>().map_or(Value::String(text), Value::from)
 }

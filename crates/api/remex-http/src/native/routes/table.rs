@@ -233,7 +233,7 @@ pub(super) static ROUTES: &[Row] = &[
     row!(
         "/v1/settings",
         GET(list_settings, settings::list, User),
-        PUT(set_settings, settings::change, Admin)
+        PUT(set_settings, settings::change, Admin, Settings)
     )
     .route(Cluster)
     .with_subpaths()
@@ -241,7 +241,7 @@ pub(super) static ROUTES: &[Row] = &[
     row!(
         "/v1/settings/{setting}",
         GET(get_setting, settings::one, User),
-        PUT(set_setting, settings::one, Admin),
+        PUT(set_setting, settings::one, Admin, Settings),
         DELETE(reset_setting, settings::one, Admin)
     )
     .route(Cluster)

@@ -11,3 +11,4 @@ pub(super) mod settings;
 pub(super) mod snapshot;
 pub(super) mod status;
 pub(super) mod top;
+mod violations;

@@ -5,6 +5,8 @@ use remex_client::{Call, Error, SettingAction};
 use remex_model::SettingId;
 use serde_json::Value;
 
+use super::violations::Violations;
+use crate::commands::data::patch;
 use crate::commands::dry_run::{self, DryRun};
 use crate::commands::selection;
 use crate::options::Globals;
@@ -19,7 +21,7 @@ pub(crate) struct Settings {
     /// Name of a setting
     #[arg(id = "setting", value_name = "NAME")]
     name: Option<String>,
-    /// New value
+    /// New value; a schema can also be @FILE, or - for standard input
     #[arg(conflicts_with = "unset")]
     value: Option<String>,
     /// Change the setting only for the keys with this prefix
@@ -35,19 +37,21 @@ pub(crate) struct Settings {
 impl Settings {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Table, Format::Json])?;
-        let requester = Requester::open(globals)?;
         let Some(name) = self.name else {
-            let response = requester.send(&Call::settings()).await?;
+            let response = Requester::open(globals)?.send(&Call::settings()).await?;
             return match format {
                 Format::Json => output::document(&response.body),
                 _ => output::write(table(&response.json()?).as_bytes()),
             };
         };
+        let is_schema = name == SettingId::VALUE_SCHEMA.name();
         let action = match self.value {
+            Some(value) if is_schema => SettingAction::Set(patch::read(&value).await?),
             Some(value) => SettingAction::Set(value),
             None if self.unset => SettingAction::Unset,
             None => SettingAction::Show,
         };
+        let requester = Requester::open(globals)?;
         let is_shown = action != SettingAction::Unset;
         let is_dry_run = self.dry_run.is_on && action != SettingAction::Show;
         let call = Call::setting(&name, self.prefix.as_deref(), action);
@@ -59,23 +63,42 @@ impl Settings {
                 false => error.into(),
             }
         };
-        let note =
-            || selection::note_prefix_of_rule(self.prefix.as_deref().filter(|_| is_shown), globals);
+        let note = || {
+            // The rule for one file, such as `prod/app.json`, is not meant for a folder.
+            let is_rule = SettingId::from_name(&name).is_ok_and(SettingId::is_value_rule);
+            let prefix = self.prefix.as_deref();
+            let is_file = |prefix: &str| {
+                remex_document::Format::of_name(prefix).is_some() && !prefix.contains('*')
+            };
+            if is_shown && !(is_rule && prefix.is_some_and(is_file)) {
+                selection::note_prefix_of_rule(prefix, globals);
+            }
+        };
         if is_dry_run {
-            let answer = dry_run::ask(&requester, call, explain).await?;
+            let mut answer = dry_run::ask(&requester, call.clone(), explain).await?;
             note();
-            return answer.print(globals, &[]);
+            let Some(violations) = Violations::complete(&mut answer.fields, &call, globals).await
+            else {
+                return answer.print(globals, &[]);
+            };
+            violations.print(globals);
+            return answer.print(globals, &["violations"]);
         }
         let response = requester.send(&call).await.map_err(explain)?;
         note();
-        match format {
-            _ if !is_shown => Ok(()),
-            Format::Json => output::document(&response.body),
-            _ => {
-                let value = describe(&name, &response.json::<Value>()?["value"]);
-                output::write(&output::record(value.as_bytes()))
-            }
+        if !is_shown {
+            return Ok(());
         }
+        let mut body: Value = response.json()?;
+        let violations = Violations::complete(&mut body, &call, globals).await;
+        match format {
+            Format::Json => output::json(&body)?,
+            _ => output::line(&describe(&name, &body["value"]))?,
+        }
+        if let Some(violations) = violations {
+            violations.print(globals);
+        }
+        Ok(())
     }
 }
 
@@ -90,6 +113,9 @@ options such as --max-value-bytes.
 With --prefix, a history setting applies to the keys with this prefix. Their history-age can be
 longer than that of the store, whose history-bytes still applies.
 
+Setting value-format or value-schema lists the keys that already violate it. With --dry-run, it
+only lists them.
+
 Output formats: table (default on a terminal), json.
 
 Examples:
@@ -97,7 +123,9 @@ Examples:
   remex settings max-value-bytes 1MiB
   remex settings history-age 90d --prefix app/
   remex settings history-age 1h --prefix log/
-  remex settings history-age --prefix log/ --unset",
+  remex settings history-age --prefix log/ --unset
+  remex settings value-format by-extension --prefix prod/
+  remex settings value-schema @schema.json --prefix prod/app.json",
         help_of_settings()
     )
 }
@@ -120,7 +148,7 @@ fn table(all: &Value) -> String {
     let mut lines = String::new();
     let mut add = |prefix: &str, values: &Value| {
         for (name, value) in values.as_object().into_iter().flatten() {
-            let value = describe(name, value);
+            let value = summarize(name, value);
             let line = match prefix {
                 "" => format!("{name:<18} {value}"),
                 prefix => format!("{name:<18} {value:<10} for keys with the prefix {prefix}"),
@@ -134,6 +162,15 @@ fn table(all: &Value) -> String {
         add(prefix, values);
     }
     lines
+}
+
+/// Like [`describe`], but fits on a line.
+fn summarize(name: &str, value: &Value) -> String {
+    let text = describe(name, value);
+    if name == SettingId::VALUE_SCHEMA.name() {
+        return format!("{} bytes", text.len());
+    }
+    text
 }
 
 /// Returns the value of a setting for a person. The node sends long times in hours.

@@ -137,8 +137,8 @@ fn explain(error: Error, key: &str, globals: &Globals) -> Failure {
     Failure::from(error).hint(hint)
 }
 
-/// A separate thread reads standard input, so that Ctrl-C works.
-async fn read(argument: &str) -> Result<String, Failure> {
+/// Returns the argument itself, the text in `@FILE`, or standard input for `-`. A separate thread reads that, so that Ctrl-C works.
+pub(crate) async fn read(argument: &str) -> Result<String, Failure> {
     if let Some(path) = argument.strip_prefix('@') {
         return Ok(text::read(&expand_home(Path::new(path)).map_err(Failure::usage)?, BYTES_MAX)?);
     }

@@ -46,12 +46,18 @@ fn node_row(setting: &Setting) -> [String; 4] {
 }
 
 fn cluster_row(setting: SettingId) -> [String; 5] {
-    let format = |value| setting.unit().describe(value);
+    let format = |value| {
+        if setting.is_value_rule() { setting.format(value) } else { setting.unit().describe(value) }
+    };
     let default = match setting.default_value() {
+        u64::MAX if setting.is_value_rule() => "none".to_owned(),
         u64::MAX => "no limit".to_owned(),
         value => format!("`{}`", format(value)),
     };
     let values = match setting.unit() {
+        _ if setting.is_value_rule() => {
+            "see the [guide](../how-to/refuse-bad-values.md)".to_owned()
+        }
         Unit::Switch => "`on`, `off`".to_owned(),
         Unit::Count | Unit::Bytes | Unit::Milliseconds => bounds(&setting.range(), format),
     };

@@ -108,7 +108,9 @@ fn settings(api: &mut Api) {
             "definitions": definitions,
         },
     });
-    let one = json!({ "type": "object", "required": ["name", "value"], "properties": { "name": text(), "value": value } });
+    let violations = api.schemas.of::<crate::native::violations::ViolationsBody>();
+    let fields = json!({ "name": text(), "value": value, "violations": violations });
+    let one = json!({ "type": "object", "required": ["name", "value"], "properties": fields });
     let (all, one) = (api.schemas.add("Settings", all), api.schemas.add("Setting", one));
     let prefix = Parameter("prefix", Opaque, "Use the settings of the keys with this prefix.");
     api.add("list_settings", "List the settings")
@@ -125,7 +127,7 @@ fn settings(api: &mut Api) {
         &[(JSON, one.clone())],
     );
     api.add("set_setting", "Change a setting")
-        .query(&[prefix])
+        .query(&[prefix, Parameter("cursor", Opaque, "Continue the `violations` of a dry run.")])
         .bodies(&[(JSON, value)])
         .idempotent()
         .response(200, "The setting.", &[(JSON, one)])

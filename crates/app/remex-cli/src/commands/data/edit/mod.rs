@@ -9,7 +9,7 @@ mod merge;
 use std::io::{self, IsTerminal};
 
 use clap::Args;
-use remex_client::{Call, Entry, Get, KeyLease, Patch, Put, PutResult};
+use remex_client::{Call, Entry, Error, Get, KeyLease, Patch, Put, PutResult};
 use remex_input::text;
 use remex_model::Value;
 use remex_ops::diff;
@@ -32,7 +32,9 @@ that does not exist is created. The key keeps its lease.
 
 - Unchanged text writes nothing.
 - A line break at the end and Windows line ends are removed, unless the value had them.
-- If a JSON value is no longer valid, you can edit it again.
+- The difference is shown before the text is stored.
+- If a JSON value is no longer valid, or violates value-format or value-schema, you see the error
+  and can edit it again.
 - If another client has changed the key in the meantime, you see both changes. You can merge them if
   they concern different fields of JSON, edit again, or overwrite the other change.
 - If the text is not stored, its file stays, and the message has the command that stores it.
@@ -89,6 +91,15 @@ enum Kind {
     },
 }
 
+/// How a conditional write has ended.
+enum Attempt {
+    Stored,
+    /// Another client has changed the key.
+    Conflict,
+    /// The cluster does not accept this value.
+    Refused(Error),
+}
+
 struct Editing<'a> {
     key: &'a str,
     globals: &'a Globals,
@@ -111,20 +122,41 @@ impl Editing<'_> {
                 let message = "the text is empty; nothing was written";
                 return Err(Failure::new(Exit::Protected, message));
             }
-            if self.write(self.put(&text)?).await? {
-                return Ok(());
-            }
-            match self.resolve_conflict(text).await? {
-                Some(next) => text = next,
-                None => return Ok(()),
-            }
+            text = match self.write(self.put(&text)?).await? {
+                Attempt::Stored => return Ok(()),
+                Attempt::Refused(error) => self.correct(&error).await?,
+                Attempt::Conflict => match self.resolve_conflict(text).await? {
+                    Some(next) => next,
+                    None => return Ok(()),
+                },
+            };
         }
+    }
+
+    /// Shows why the cluster has refused the text, and returns the next version.
+    async fn correct(&mut self, refusal: &Error) -> Result<Vec<u8>, Failure> {
+        output::note_line(&refusal.problem.detail);
+        if self.choose(&["edit again", "quit"]).await? == 'e' {
+            return self.edit().await;
+        }
+        let message = "the cluster has refused the text; nothing was written";
+        Err(Failure::new(Exit::Failure, message).hint("correct it first"))
+    }
+
+    fn print_change(&self, text: &[u8]) -> Result<(), Failure> {
+        if text == bytes_of(self.base.as_ref()) {
+            return Ok(());
+        }
+        let old = self.base.as_ref().map(|entry| Value::from(&entry.value));
+        let difference = diff::between(old.as_ref(), Some(&text.into()));
+        Printer::new(self.globals.color).print_local(self.key, &difference)
     }
 
     /// Runs the editor until the text is valid.
     async fn edit(&mut self) -> Result<Vec<u8>, Failure> {
         loop {
             let text = self.draft.edit(&mut self.signals).await?;
+            self.print_change(&text)?;
             let is_checked = match self.kind {
                 Kind::New => Value::begins_like_json(&text),
                 Kind::Json => true,
@@ -165,16 +197,17 @@ impl Editing<'_> {
         Ok(put.call(self.key, text.to_vec())?)
     }
 
-    /// Sends a conditional write. Returns whether its condition held.
-    async fn write(&mut self, call: Call) -> Result<bool, Failure> {
+    /// Sends a conditional write.
+    async fn write(&mut self, call: Call) -> Result<Attempt, Failure> {
         // The time in the editor does not count for `--timeout`.
         let requester = Requester::open(self.globals)?;
         match until_signal(&mut self.signals, async { Ok(requester.send(&call).await) }).await? {
             Ok(response) => {
                 self.globals.note(&format!("revision {}", response.json::<PutResult>()?.revision));
-                Ok(true)
+                Ok(Attempt::Stored)
             }
-            Err(error) if error.is_condition_failed() => Ok(false),
+            Err(error) if error.is_condition_failed() => Ok(Attempt::Conflict),
+            Err(error) if error.code == "bad_request" => Ok(Attempt::Refused(error)),
             Err(error) => Err(error.into()),
         }
     }
@@ -197,8 +230,11 @@ impl Editing<'_> {
             match (self.choose(&choices[usize::from(merge.is_none())..]).await?, merge) {
                 ('m', Some((patch, current))) => {
                     let patch = Patch::operations(patch).if_revision(current.revision);
-                    if self.write(patch.call(self.key)?).await? {
-                        return Ok(None);
+                    match self.write(patch.call(self.key)?).await? {
+                        Attempt::Stored => return Ok(None),
+                        Attempt::Conflict => {}
+                        // Two valid changes can violate a schema together.
+                        Attempt::Refused(error) => output::note_line(&error.problem.detail),
                     }
                 }
                 ('e', _) => {

@@ -46,6 +46,7 @@ pub(super) enum Warning {
     MayRepeatRun,
     Unreadable,
     UnseenParts,
+    OperatorMayReplaceSecret,
     /// With the name of the missing thing.
     Lacks(String),
     /// With the paths of the fields.
@@ -159,6 +160,9 @@ impl Warning {
             }
             Self::UnseenParts => {
                 "you may not read all objects, so others that belong to it or need it can stay unnoticed"
+            }
+            Self::OperatorMayReplaceSecret => {
+                "stop its operator until the encrypted Secrets are back, or it may generate new passwords in their place"
             }
             Self::NeedsReplace => {
                 "has newer items in a list, which kubectl apply may keep, so check it afterward"

@@ -34,6 +34,7 @@ impl Planner<'_> {
         self.name_changed_hooks().await?;
         self.name_lost_tokens(selected).await?;
         self.name_deleted_neighbors(selected).await?;
+        self.warn_of_operators().await?;
         let together = &self.goal.deleted_together;
         let Some((first, _)) = together.iter().min_by_key(|(_, intact_at)| **intact_at) else {
             return Ok(());
@@ -48,6 +49,28 @@ impl Planner<'_> {
             if !self.is_decided(id) && self.current.get_alive(id).await?.is_none() {
                 self.warnings.add(Warning::DeletedTogether, id);
             }
+        }
+        Ok(())
+    }
+
+    /// An encrypted Secret returns after its possible owners, whose operators can be faster.
+    async fn warn_of_operators(&mut self) -> Result<(), Error> {
+        let mut resources = self.restored();
+        resources.retain(|version| version.id.resource.is_custom());
+        if resources.is_empty() {
+            return Ok(());
+        }
+        let mut namespaces = BTreeSet::new();
+        for sketch in &self.survey().await?.sketches {
+            if !sketch.is_readable
+                && sketch.release.is_none()
+                && self.current.get_alive(&sketch.id).await?.is_none()
+            {
+                namespaces.insert(sketch.id.namespace.clone());
+            }
+        }
+        for resource in resources.iter().filter(|it| namespaces.contains(&it.id.namespace)) {
+            self.warnings.add(Warning::OperatorMayReplaceSecret, &resource.id);
         }
         Ok(())
     }

@@ -30,6 +30,13 @@ pub(super) async fn run(adoption: &Adoption, server: &Server) -> Result<Option<F
     Ok(start.lock)
 }
 
+pub(super) fn warn_if_empty(server: &Server) {
+    if server.etcd.as_ref().is_some_and(|etcd| etcd.misses_data) {
+        let path = server.node.data_dir.display();
+        tracing::warn!(%path, "--adopt has found no data of etcd, so this node starts empty; check --data-dir");
+    }
+}
+
 /// Opens only the peer ports, so that clients are refused at once and use the members that still run etcd.
 async fn open_ports(
     mut config: Config,

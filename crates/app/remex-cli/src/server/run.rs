@@ -171,6 +171,7 @@ async fn serve(
         () = stop.requested() => return Ok(()),
     };
     stop.certificates.clone_from(&config.security.tls);
+    super::adopt::warn_if_empty(server);
     let log = ProgressLog::default();
     let progress = |progress| log.write(progress);
     let importer = source.map(|source| Box::pin(NodeImporter::begin(source, &node, &progress)));

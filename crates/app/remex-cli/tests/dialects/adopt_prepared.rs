@@ -290,8 +290,6 @@ fn wrong_port_or_directory_shows_before_the_swap() {
     let mut members = Members::start(1, "");
     let checked = members.rehearse(0, "--check --listen-peer-urls=http://127.0.0.1:1");
     assert!(checked.stdout.contains("begins with the port 1;"), "{checked:?}");
-    let checked = members.rehearse(0, "--check --adopt --data-dir=mistyped");
-    assert!(format!("{checked:?}").contains("--adopt has found no data"), "{checked:?}");
 
     members.kill(0);
     let busy = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -301,4 +299,9 @@ fn wrong_port_or_directory_shows_before_the_swap() {
     );
     assert!(refused.stderr.contains("the port is in use"), "{refused:?}");
     assert!(members.rehearse(0, "--check").stdout.contains("Remex will adopt"));
+
+    members.start_remex(0, "--adopt --data-dir=mistyped");
+    remex_testkit::wait::until("the warning", || {
+        members.log(0).contains("--adopt has found no data")
+    });
 }

@@ -34,6 +34,8 @@ pub(crate) struct EtcdSettings {
     pub(crate) is_adopted: bool,
     /// Whether an adoption continues without the accounts that it cannot keep.
     pub(crate) accepts_account_loss: bool,
+    /// Whether `--adopt` has found nothing. A new cluster may share its options with adopted ones, so this is no error.
+    pub(crate) misses_data: bool,
     /// Whether the start removes all other members.
     pub(crate) forces_new_cluster: bool,
     /// Replaces the setting `name`, which allows fewer characters. `None` keeps the stored name.

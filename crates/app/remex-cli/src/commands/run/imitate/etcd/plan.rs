@@ -80,11 +80,8 @@ fn of(given: &Given, name: &str, is_adopted: bool) -> Result<(Plan, EtcdSettings
     etcd.accepts_account_loss = given.is_on("accept-account-loss");
     etcd.forces_new_cluster = given.is_on("force-new-cluster");
     let is_member = etcd.is_adopted || offline::is_member(Path::new(&data_dir));
-    // Joining members and new clusters may share their options with adopted ones, so this is no error.
-    if given.is_on("adopt") && !is_member && given.get("initial-cluster-state") != Some("existing")
-    {
-        plan.remarks.push(format!("warning: --adopt has found no data of etcd in {data_dir}, so this node starts empty; check --data-dir"));
-    }
+    let joins = given.get("initial-cluster-state") == Some("existing");
+    etcd.misses_data = given.is_on("adopt") && !is_member && !joins;
     etcd.name = (given.get("name").is_some() || !is_member).then(|| name.to_owned());
     clients(given, &mut plan, &mut etcd)?;
     let listening = peers(given, &mut plan, &mut etcd)?;

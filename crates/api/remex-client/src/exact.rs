@@ -118,6 +118,8 @@ pub struct ExactItem {
     /// Number of writes to the key since its creation.
     #[serde(default)]
     pub version: u64,
+    /// The id of the lease of the key, if it has one.
+    pub lease: Option<String>,
 }
 
 impl ExactItem {

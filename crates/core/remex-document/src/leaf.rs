@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::error::{Error, shown};
 use crate::json::Style;
-use crate::limits::{self, DEPTH_MAX};
+use crate::limits::{self, Budget, DEPTH_MAX};
 use crate::node::{Node, Table};
 use crate::read::{Purpose, decode, read};
 use crate::{Format, env, json, properties, toml, yaml};
@@ -135,9 +135,11 @@ fn lines(
 
 fn tree(format: Format, named: Named<'_>) -> Result<Table, Error> {
     let mut root = Table::new();
+    let mut budget = Budget::default();
     let mut named = named.into_iter().peekable();
     while let Some((mut names, leaf)) = named.next() {
         let node = leaf.node()?;
+        budget.add(node.count())?;
         if format == Format::Toml && node.has_null() {
             return Err(Error::of_key(&leaf.path, "has a null, which TOML cannot express"));
         }
@@ -152,6 +154,7 @@ fn tree(format: Format, named: Named<'_>) -> Result<Table, Error> {
         let name = names.pop().unwrap_or_default();
         let mut table = &mut root;
         for folder in names {
+            budget.add(usize::from(!table.contains_key(&folder)))?;
             table = match table.entry(folder).or_insert(Node::Table(Table::new())) {
                 Node::Table(inner) => inner,
                 _ => unreachable!("a value that is also a folder was refused"),

@@ -23,7 +23,11 @@ impl Budget {
     /// Admits a value that is inside of `depth` lists and tables.
     pub(crate) fn admit(&mut self, depth: usize) -> Result<(), Error> {
         check_depth(depth)?;
-        self.values += 1;
+        self.add(1)
+    }
+
+    pub(crate) fn add(&mut self, values: usize) -> Result<(), Error> {
+        self.values += values;
         if self.values > VALUES_MAX {
             return Err(too_large(&format!("{VALUES_MAX} values")));
         }

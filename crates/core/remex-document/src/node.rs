@@ -32,6 +32,15 @@ impl Node {
         }
     }
 
+    /// Returns the number of values, including this one.
+    pub(crate) fn count(&self) -> usize {
+        1 + match self {
+            Self::List(items) => items.iter().map(Self::count).sum(),
+            Self::Table(table) => table.values().map(Self::count).sum(),
+            _ => 0,
+        }
+    }
+
     pub(crate) fn into_value(self) -> Value {
         match self {
             Self::Null => Value::Null,

@@ -189,3 +189,10 @@ fn work_is_bounded() {
         assert!(error.contains(cause), "{format}: {error}");
     }
 }
+
+#[test]
+fn all_leaves_of_a_join_share_one_budget() {
+    let list = format!("[{}1]", "1,".repeat(100_000));
+    let error = join(Json, &[typed("a", &list), typed("b", &list)]).unwrap_err();
+    assert!(error.to_string().contains("200000 values"), "{error}");
+}

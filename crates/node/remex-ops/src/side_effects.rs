@@ -25,6 +25,11 @@ pub fn is_lock(key: &Key, lease: u64) -> bool {
     lease != 0 && key.as_bytes().ends_with(lock_key("", lease).as_bytes())
 }
 
+/// Returns whether a key only marks a folder, as in Consul.
+pub fn is_marker(key: &[u8], value: &[u8]) -> bool {
+    key.ends_with(b"/") && value.is_empty()
+}
+
 /// Returns whether a prefix can have siblings. It cannot if it ends with a separator, as in `app/` or `user:`.
 pub fn ends_within_name(prefix: &[u8]) -> bool {
     let Some(last) = prefix.last() else { return false };

@@ -391,3 +391,13 @@ test('the reason of a change is stored, and shown as plain text', async (t) => {
   await sees(page.locator('.timeline .reason'), reason);
   await assertAccessible(page);
 });
+
+test('the reports of followers show who has a change, and who fails', async (t) => {
+  for (const [host, revision, error] of [['a', 9, null], ['b', 7, '--check failed']]) {
+    await cluster.call('PUT', `/v1/kv/reports/${host}?ttl=1h`, { revision, error, host, target: '/etc/web' });
+  }
+  const { page } = await openView(t, 'keys?prefix=reports/');
+  await sees(page.locator('.detail .badge.good'), 'has 9');
+  await sees(page.locator('.detail .badge.bad'), 'failing, has 7');
+  await assertAccessible(page);
+});

@@ -43,6 +43,8 @@ fn document_has_the_methods_and_query_parameters_of_each_path() {
             let known = problem["hint"].as_str().unwrap().split_once(" are ");
             let known: BTreeSet<_> = known.into_iter().flat_map(|it| it.1.split(", ")).collect();
             let described = parameters(operation, "query").map(|it| it["name"].as_str().unwrap());
+            // The router takes the message of a write before its handler sees the query.
+            let described = described.filter(|name| *name != "message");
             assert_eq!(known, described.collect(), "{method} {pattern}");
             operations += 1;
         }

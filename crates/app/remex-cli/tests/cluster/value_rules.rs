@@ -82,6 +82,13 @@ fn new_rule_lists_all_violations_and_spares_locks_and_longer_prefixes() {
         0,
         "remex put p/1100 x && remex put q x && remex del p/1 && remex lock p/lock -- true",
     );
+    let typo = format!(r#"remex settings value-schema '{{"minimun":1{:2000}}}' --prefix n/"#, "");
+    assert!(exits(&cluster, 0, &typo).contains("`minimun` is no keyword"));
+    exits(
+        &cluster,
+        0,
+        "remex settings -o json | grep '2013 bytes' && remex settings value-schema --prefix n/ | grep minimun",
+    );
     exits(&cluster, 2, "remex settings value-format xml");
     exits(&cluster, 2, "remex settings value-schema '{'");
     exits(&cluster, 0, "remex settings value-format --prefix p/ --unset && remex put p/1 x");

@@ -3,7 +3,7 @@
 //! The graph may overestimate, but must not miss anything that the library does. So it has the keywords of all drafts, and all
 //! branches of `anyOf` and `if`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
@@ -15,11 +15,20 @@ use super::shape::Anchors;
 /// The time for the compilation grows with the square of this number.
 const SUBSCHEMAS_MAX: usize = 4096;
 
+/// The keywords of all drafts, except those that begin with `$`.
+const KEYWORDS: &str = "additionalItems additionalProperties allOf anyOf const contains contentEncoding contentMediaType \
+    contentSchema default definitions dependencies dependentRequired dependentSchemas deprecated description else enum examples \
+    exclusiveMaximum exclusiveMinimum format id if items maxContains maxItems maxLength maxProperties maximum minContains minItems \
+    minLength minProperties minimum multipleOf not oneOf pattern patternProperties prefixItems properties propertyNames readOnly \
+    required then title type unevaluatedItems unevaluatedProperties uniqueItems writeOnly";
+
 /// The position of a node in its graph.
 pub(super) type NodeId = usize;
 
 pub(super) struct Graph {
     pub(super) nodes: Vec<Node>,
+    pub(super) pattern_bytes: usize,
+    pub(super) unknown_keywords: BTreeSet<String>,
 }
 
 /// A subschema.
@@ -60,6 +69,7 @@ impl Graph {
         };
         builder.id_of(document);
         let mut nodes = Vec::new();
+        let mut unknown_keywords = BTreeSet::new();
         while let Some(&subschema) = builder.found.get(nodes.len()) {
             if builder.found.len() > SUBSCHEMAS_MAX {
                 return Err(format!("it has more than {SUBSCHEMAS_MAX} subschemas"));
@@ -68,10 +78,13 @@ impl Graph {
             for (keyword, argument) in subschema.as_object().into_iter().flatten() {
                 builder.add_keyword(&mut node, keyword, argument)?;
                 node.mentions_strings |= mentions_strings(keyword, argument);
+                if !is_known(keyword) {
+                    unknown_keywords.insert(shorten(keyword));
+                }
             }
             nodes.push(node);
         }
-        Ok(Self { nodes })
+        Ok(Self { nodes, pattern_bytes: builder.patterns.bytes, unknown_keywords })
     }
 
     /// The graph must have passed `check_references`, which bounds this recursion.
@@ -187,4 +200,10 @@ fn mentions_strings(keyword: &str, argument: &Value) -> bool {
         ("const", value) => value.is_string(),
         _ => ["pattern", "format", "minLength", "maxLength"].contains(&keyword),
     }
+}
+
+fn is_known(keyword: &str) -> bool {
+    keyword.starts_with('$')
+        || keyword.starts_with("x-")
+        || KEYWORDS.split(' ').any(|known| known == keyword)
 }

@@ -33,6 +33,9 @@ pub const WORK_MAX: usize = 128 << 20;
 const SHALLOW_DEPTH_MAX: usize = 24;
 const LARGE_STACK_BYTES: usize = 32 << 20;
 
+/// The approximate memory of a compiled subschema.
+const SUBSCHEMA_BYTES: usize = 1500;
+
 /// The library needs a URL for each schema.
 const URL: &str = "remex:///schema";
 
@@ -88,6 +91,16 @@ impl Schema {
     /// author does not expect one.
     pub fn describes_strings(&self) -> bool {
         self.describes_strings
+    }
+
+    /// Returns the words that the standard tells a validator to ignore. Most of them are typos.
+    pub fn unknown_keywords(&self) -> impl Iterator<Item = &String> {
+        self.graph.unknown_keywords.iter()
+    }
+
+    /// Returns the approximate memory of the compiled schema.
+    pub fn bytes(&self) -> usize {
+        self.graph.nodes.len() * SUBSCHEMA_BYTES + self.graph.pattern_bytes
     }
 
     /// Checks a value with a budget of at most [`WORK_MAX`].

@@ -15,7 +15,7 @@ const NESTING_MAX: u32 = 40;
 /// The patterns of one schema.
 #[derive(Default)]
 pub(super) struct Patterns {
-    bytes: usize,
+    pub(super) bytes: usize,
 }
 
 impl Patterns {

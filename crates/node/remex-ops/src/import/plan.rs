@@ -157,6 +157,7 @@ async fn add_pruned<T: Target>(
     let (mut kept, kept_keys) = (source.entries.cursor()?, source.entries.len());
     let (is_directory, start) =
         (matches!(source.origin, Origin::Directory { .. }), prefix.as_bytes().len());
+    let is_document = matches!(source.origin, Origin::Values { .. });
     let lacks_slash = source.lacks_slash;
     let mut effects = SideEffects::default();
     let mut visit = |key: Key| {
@@ -169,7 +170,9 @@ async fn add_pruned<T: Target>(
         }
         // The directory may have a file for this key, which the import has skipped.
         let is_skipped = is_directory && is_hidden(key.as_bytes().get(start..).unwrap_or_default());
-        if is_skipped || kept.skip_to(&key)? {
+        // No document has a name for the key that marks a prefix as possibly empty.
+        let is_marker = is_document && key.as_bytes().ends_with(b"/");
+        if is_skipped || is_marker || kept.skip_to(&key)? {
             return Ok(());
         }
         effects.check_sibling(prefix.as_bytes(), &key);

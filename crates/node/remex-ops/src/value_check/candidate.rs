@@ -8,6 +8,7 @@ use serde_json::Value as Document;
 
 use super::{Lane, schemas};
 use crate::import::entry::quoted;
+use crate::side_effects::is_marker;
 
 // The limits of the quick lane allow a few milliseconds.
 const QUICK_BYTES_MAX: usize = 64 * 1024;
@@ -32,6 +33,9 @@ pub(super) enum Verdict {
 impl Candidate {
     /// Returns `None` if the key can have any value.
     pub fn new(rules: &ValueRules, key: &Key, value: &Value, lease: u64) -> Option<Self> {
+        if is_marker(key.as_bytes(), &value.bytes) {
+            return None;
+        }
         let rule = rules.find(key, lease)?;
         let candidate = Self { key: key.clone(), value: value.clone(), rule };
         let needs_check = candidate.rule.schema.is_some() || candidate.format().is_some();
@@ -46,6 +50,9 @@ impl Candidate {
         let Some(stored) = &self.rule.schema else {
             return parsed.map_or_else(Verdict::Invalid, |_| Verdict::Valid);
         };
+        if lane == Lane::Quick && schemas::find(&stored.text).is_none() {
+            return Verdict::NeedsSlowLane;
+        }
         let schema = match schemas::compiled(&stored.text) {
             Ok(schema) => schema,
             Err(reason) => {
@@ -137,6 +144,8 @@ mod tests {
             if rule.starts_with('{') { SettingId::VALUE_SCHEMA } else { SettingId::VALUE_FORMAT };
         let mut settings = ClusterSettings::default();
         settings.change(&SettingChange::parse(setting, "".into(), rule).unwrap());
+        // The quick lane compiles no schema.
+        schemas::compiled(&rule.to_owned().into()).ok();
         let candidate = Candidate::new(settings.value_rules(), &key.into(), value, 0);
         candidate.map_or(Verdict::Valid, |candidate| candidate.check(Lane::Quick))
     }
@@ -162,6 +171,7 @@ mod tests {
             assert!(matches!(check(rule, key, &bad.into()), Verdict::Invalid(_)), "{rule}: {bad}");
         }
         assert_eq!(check("by-extension", "a.pem", &"{".into()), Verdict::Valid);
+        assert_eq!(check("json", "a/", &"".into()), Verdict::Valid);
         assert_eq!(check("{}", "a", &"{".into()), Verdict::Valid);
         assert_ne!(check(r#"{"type":"string"}"#, "a", &Value::json("1.10")), Verdict::Valid);
     }

@@ -8,8 +8,10 @@ use remex_document::Format;
 use remex_document::schema::Schema;
 use remex_model::value_rules::SCHEMA_BYTES_MAX;
 
+/// A little more than the number of prefixes that can have a rule.
+const CACHED_MAX: usize = 128;
 /// A compiled schema can need several megabytes.
-const CACHED_MAX: usize = 32;
+const CACHED_BYTES_MAX: usize = 64 << 20;
 
 /// The most recently used schema is the first.
 static CACHE: Mutex<VecDeque<Cached>> = Mutex::new(VecDeque::new());
@@ -33,10 +35,17 @@ pub(super) fn compiled(text: &Bytes) -> Result<Arc<Schema>, String> {
     let mut cache = CACHE.lock().unwrap_or_else(PoisonError::into_inner);
     cache.push_front(Cached { text: text.clone(), schema: Arc::clone(&schema) });
     cache.truncate(CACHED_MAX);
+    // The largest ones go first, so that they cannot push the ordinary schemas of other users into the slow lane.
+    while cache.iter().map(|cached| cached.schema.bytes()).sum::<usize>() > CACHED_BYTES_MAX {
+        let Some(largest) = (0..cache.len()).max_by_key(|at| cache[*at].schema.bytes()) else {
+            break;
+        };
+        cache.remove(largest);
+    }
     Ok(schema)
 }
 
-fn find(text: &Bytes) -> Option<Arc<Schema>> {
+pub(super) fn find(text: &Bytes) -> Option<Arc<Schema>> {
     let mut cache = CACHE.lock().unwrap_or_else(PoisonError::into_inner);
     let position = cache.iter().position(|cached| cached.text == *text)?;
     let cached = cache.remove(position)?;

@@ -7,7 +7,7 @@ import { count, quote, time } from '../format.js';
 import { field, form, input } from '../forms.js';
 import { go, link, subjectOf } from '../route.js';
 import { may, permitted } from '../session.js';
-import { card, command, empty, heading, loading, nameLink, pager, reveal, row, table } from '../ui.js';
+import { badge, card, command, empty, heading, loading, nameLink, pager, reveal, row, table } from '../ui.js';
 import { preview } from '../value.js';
 import { editor } from './editor.js';
 import { breadcrumbs, showKey } from './key.js';
@@ -81,6 +81,11 @@ function searchForm(params) {
  * @returns {Child}
  */
 function showPreview(item, searched) {
+  // This is the key that a follower keeps with `--report`. The column is too narrow for its JSON.
+  if (item.lease && item.json && !searched && Object.keys(item.value ?? {}).join() === 'revision,error,host,target') {
+    const { revision, error } = /** @type {{revision: number | null, error: string | null}} */ (item.value);
+    return error === null ? badge(`has ${revision}`, 'good') : badge(`failing, has ${revision ?? '?'}`, 'bad');
+  }
   const match = item.object?.match;
   return match ? [match.before.trimStart().replace(/^.+(.{14})$/su, '…$1'), h('mark', {}, match.text), match.after] : preview(item, toText(searched) ?? '');
 }

@@ -19,15 +19,20 @@ const spell = (value) => (typeof value === 'string' ? spellSetting(value) : valu
 const SCHEMA = 'value-schema';
 const FORMAT = 'value-format';
 
+/** @type {(prefix: string) => Promise<string>} The list of settings lacks the text of a large schema. */
+const readSchema = async (prefix) => (await call('GET', `/v1/settings/${SCHEMA}`, { query: { prefix: fromText(prefix) || null } })).value;
+
 /**
  * @param {string} name
  * @param {string | number | null | undefined} value
+ * @param {string} [prefix]
  * @returns {Child}
  */
-function showSetting(name, value) {
+function showSetting(name, value, prefix = '') {
   if (name !== SCHEMA) return spell(value) ?? 'no limit';
   if (!value) return 'none';
-  return button('Show schema', () => inform(SCHEMA, field('Value', set(control(name, value), { readonly: true }))), { class: 'small' });
+  const show = async () => inform(SCHEMA, field('Value', set(control(name, await readSchema(prefix)), { readonly: true })));
+  return button('Show schema', show, { class: 'small' });
 }
 
 /**
@@ -105,8 +110,9 @@ function caution(name) {
 function actions({ name, description, default: standard }, prefix, value) {
   if (name.startsWith('audit-') ? !isRoot() : !may('admin', { prefix: fromText(prefix) })) return null;
   const title = prefix ? `${name} for ${prefix}` : name;
-  const edit = () => {
-    const text = control(name, value ?? standard);
+  const read = async () => (name === SCHEMA && value !== undefined ? readSchema(prefix) : value ?? standard);
+  const edit = async () => {
+    const text = control(name, await read());
     ask(`Change ${title}`, { body: [field('Value', text, description + caution(name))], label: 'Save', action: () => store(name, prefix, text.value) });
   };
   const reset = () => ask(`Reset ${title}?`, {
@@ -116,7 +122,7 @@ function actions({ name, description, default: standard }, prefix, value) {
     action: () => store(name, prefix, null),
   });
   const check = async () => {
-    const rule = { name, prefix, value: String(value) };
+    const rule = { name, prefix, value: String(await read()) };
     showViolations(rule, await findViolations(rule));
   };
   return [
@@ -153,7 +159,7 @@ export function settings(main, _params, signal) {
   fill(main, heading('Settings', 'A change applies to all nodes at once, without a restart'), loading(async () => {
     const { settings: values, prefixes, definitions } = /** @type {Settings} */ (await get('/v1/settings', { describe: true }, signal));
     const forPrefixes = Object.entries(prefixes).flatMap(([prefix, own]) => definitions.filter((it) => it.name in own).map((it) =>
-      [h('span', { class: 'key' }, prefix), h('code', {}, it.name), h('strong', {}, showSetting(it.name, own[it.name])), actions(it, prefix, own[it.name])]));
+      [h('span', { class: 'key' }, prefix), h('code', {}, it.name), h('strong', {}, showSetting(it.name, own[it.name], prefix)), actions(it, prefix, own[it.name])]));
     return [
       card('For all keys', table(['Setting', 'Value', 'Meaning', ''], definitions.map((it) => [
         h('code', { class: 'nowrap' }, it.name),

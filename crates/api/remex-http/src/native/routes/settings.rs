@@ -20,6 +20,9 @@ use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
 use crate::native::{convert, dry_run, idempotency, violations};
 
+/// The list has only the size of a larger schema, because a hundred of them would make a response of many megabytes.
+const LISTED_SCHEMA_BYTES_MAX: usize = 1024;
+
 /// Lists all settings that have a value, and with `describe` the definitions of all settings.
 pub(crate) async fn list(Extension(call): Extension<Call>, uri: Uri) -> HandlerResult {
     let query = Query::parse(uri.query(), &["describe", "pretty"])?;
@@ -27,7 +30,7 @@ pub(crate) async fn list(Extension(call): Extension<Call>, uri: Uri) -> HandlerR
     let of_prefix = |prefix: &Bytes| {
         let values = settings.all().filter(|(other, ..)| *other == prefix);
         let value = |(_, it, value): (_, SettingId, _)| {
-            (it.name().to_owned(), stored_json(&settings, it, prefix, value))
+            (it.name().to_owned(), listed_json(&settings, it, prefix, value))
         };
         Value::Object(values.map(value).collect())
     };
@@ -136,7 +139,7 @@ pub(crate) async fn one(
     }
     if query.text("cursor").is_some() {
         let error = Error::new(ErrorCode::BadRequest, "only a dry run can have a `cursor`");
-        return Err(error.hint("add the parameter `dry_run`").into());
+        return Err(error.hint(for_http("add the parameter `dry_run`")).into());
     }
     set(&call, &parts, vec![change.clone()]).await?;
     if change.value.is_none() {
@@ -165,6 +168,14 @@ async fn set(call: &Call, parts: &Parts, changes: Vec<SettingChange>) -> Result<
     let request_key = idempotency::request_key(&parts.headers)?;
     let command = ExtendedCommand::change_settings(changes, request_key);
     convert::written(call.write_extended(command).await?, &[]).map(drop)
+}
+
+fn listed_json(settings: &ClusterSettings, setting: SettingId, prefix: &[u8], value: u64) -> Value {
+    let schema_bytes = settings.value_rules().schema_text(prefix).map_or(0, Bytes::len);
+    if setting == SettingId::VALUE_SCHEMA && schema_bytes > LISTED_SCHEMA_BYTES_MAX {
+        return format!("{schema_bytes} bytes").into();
+    }
+    stored_json(settings, setting, prefix, value)
 }
 
 /// A schema is a string, because released clients expect no other values than strings and numbers.

@@ -2,13 +2,16 @@
 
 use clap::Args;
 use remex_client::{Call, Error, SettingAction};
+use remex_document::schema::Schema;
 use remex_model::SettingId;
+use remex_model::value_rules::SCHEMA_BYTES_MAX;
+use remex_ops::side_effects::ends_within_name;
 use serde_json::Value;
 
 use super::violations::Violations;
 use crate::commands::data::patch;
 use crate::commands::dry_run::{self, DryRun};
-use crate::commands::selection;
+use crate::commands::{selection, warnings};
 use crate::options::Globals;
 use crate::requester::Requester;
 use crate::terminal::exit::{Exit, Failure};
@@ -46,7 +49,7 @@ impl Settings {
         };
         let is_schema = name == SettingId::VALUE_SCHEMA.name();
         let action = match self.value {
-            Some(value) if is_schema => SettingAction::Set(patch::read(&value).await?),
+            Some(value) if is_schema => SettingAction::Set(read_schema(&value).await?),
             Some(value) => SettingAction::Set(value),
             None if self.unset => SettingAction::Unset,
             None => SettingAction::Show,
@@ -64,14 +67,8 @@ impl Settings {
             }
         };
         let note = || {
-            // The rule for one file, such as `prod/app.json`, is not meant for a folder.
-            let is_rule = SettingId::from_name(&name).is_ok_and(SettingId::is_value_rule);
-            let prefix = self.prefix.as_deref();
-            let is_file = |prefix: &str| {
-                remex_document::Format::of_name(prefix).is_some() && !prefix.contains('*')
-            };
-            if is_shown && !(is_rule && prefix.is_some_and(is_file)) {
-                selection::note_prefix_of_rule(prefix, globals);
+            if is_shown {
+                note_prefix(&name, self.prefix.as_deref(), globals);
             }
         };
         if is_dry_run {
@@ -164,10 +161,37 @@ fn table(all: &Value) -> String {
     lines
 }
 
+/// Reads the argument for `value-schema`, and warns about its typos. The node reports an invalid schema.
+async fn read_schema(argument: &str) -> Result<String, Failure> {
+    let text = patch::read(argument).await?;
+    if text.len() <= SCHEMA_BYTES_MAX
+        && let Ok(document) = serde_json::from_str(&text)
+        && let Ok(schema) = Schema::compile(document)
+    {
+        for keyword in schema.unknown_keywords() {
+            warnings::print(&[format!(
+                "`{keyword}` is no keyword of JSON Schema, so it checks nothing"
+            )]);
+        }
+    }
+    Ok(text)
+}
+
+fn note_prefix(name: &str, prefix: Option<&str>, globals: &Globals) {
+    let is_value_rule = SettingId::from_name(name).is_ok_and(SettingId::is_value_rule);
+    match prefix {
+        // Such a rule is usually meant for one key, which the usual advice to add a slash would leave unchecked.
+        Some(key) if is_value_rule && !key.contains('*') && ends_within_name(key.as_bytes()) => {
+            globals.note(&format!("the rule also applies to longer keys, such as '{key}2'"));
+        }
+        _ => selection::note_prefix_of_rule(prefix, globals),
+    }
+}
+
 /// Like [`describe`], but fits on a line.
 fn summarize(name: &str, value: &Value) -> String {
     let text = describe(name, value);
-    if name == SettingId::VALUE_SCHEMA.name() {
+    if name == SettingId::VALUE_SCHEMA.name() && text.contains('{') {
         return format!("{} bytes", text.len());
     }
     text

@@ -55,6 +55,8 @@ fn deleted_key_takes_its_file_but_deleted_prefix_takes_nothing() {
     site.run("remex put prod/a 4; remex put prod/c 5");
     site.wait_for_file("loaded", "45x");
 
+    site.run("remex put prod/own stray");
+    wait_for_message(&follower, "a file that no key has delivered");
     site.run("remex del --prefix prod/ --yes");
     wait_for_message(&follower, "no key starts with `prod/`");
     assert_eq!(site.run("cat conf/*"), "45x");

@@ -73,6 +73,17 @@ fn cache_serves_an_outage_but_no_refusal() {
     site.wait_for_file("log", "a stop b ");
     follower.kill().unwrap();
 
+    assert_eq!(site.run("remex run --prefix app/ --cache server -- cat server"), SERVER);
+    site.expect_failure(
+        "remex lock free/l -- remex run --strict --prefix free/ -- true",
+        3,
+        "no key starts with",
+    );
+    site.expect_failure(
+        "remex put apple 1; remex run --strict --prefix app -- true",
+        2,
+        "--prefix app/",
+    );
     site.expect_failure(&format!("remex del app/host; {print}"), 3, "no key starts with");
     site.expect_failure(&format!("remex auth enable; {print}"), 5, "error: ");
     site.expect_failure("remex run --strict --prefix '' -- true", 2, "the prefix is empty");

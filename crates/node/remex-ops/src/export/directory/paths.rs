@@ -50,7 +50,10 @@ pub(super) fn is_file(root: &Path, name: &Key) -> Result<bool, Error> {
 
 pub(super) fn create_root(root: &Path) -> Result<(), Error> {
     let created = DirBuilder::new().recursive(true).mode(DIRECTORY_MODE).create(root);
-    created.map_err(|error| unwritable(root, &error))
+    created.map_err(|error| match error.kind() {
+        ErrorKind::AlreadyExists => unwritable(root, &ErrorKind::NotADirectory.into()),
+        _ => unwritable(root, &error),
+    })
 }
 
 pub(super) fn create_parents(root: &Path, name: &Key) -> io::Result<()> {

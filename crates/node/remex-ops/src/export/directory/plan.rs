@@ -9,7 +9,7 @@ use remex_model::{Error, ErrorCode, Key};
 use super::paths::{is_file, metadata, name_of, parents, relative};
 use super::rules::{FileRules, Pruning};
 use crate::import::entry::{Entry, quoted};
-use crate::import::files::{self, FILE_BYTES_MAX, Walk};
+use crate::import::files::{self, Walk};
 use crate::import::spool::{Sorted, Spool};
 
 /// What an export does with a file.
@@ -176,9 +176,17 @@ fn compare(root: &Path, entry: &Entry, rules: &FileRules) -> Result<Option<FileC
         None => Ok(Some(FileChange::Added)),
         Some(found) if found.is_symlink() => link(&path),
         Some(found) if found.is_file() => {
-            let is_equal = found.len() <= FILE_BYTES_MAX
-                && text::read_bytes(&path, FILE_BYTES_MAX).map_err(files::unreadable)?
-                    == entry.content.bytes();
+            let content = entry.content.bytes();
+            let is_equal = found.len() == content.len() as u64
+                && text::read_bytes(&path, found.len()).map_err(files::unreadable)? == content;
+            let is_generated = entry.number == 0;
+            if !is_equal && !is_generated && found.len() > 0 && rules.protects(&entry.key) {
+                return refuse(
+                    &path,
+                    "a file that no key has delivered",
+                    "rename the key, or empty the file so that the key may fill it",
+                );
+            }
             Ok((!is_equal).then_some(FileChange::Changed))
         }
         Some(found) if found.is_dir() => {

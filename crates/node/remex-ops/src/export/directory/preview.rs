@@ -28,6 +28,7 @@ pub async fn preview(plan: &DirectoryPlan, parent: &Path) -> Result<Scratch, Err
     for file in plan.all_files()? {
         let file = file?;
         let path = preview.join(relative(&file.key));
+        let failed = |error| unwritable(&plan.root.join(relative(&file.key)), &error);
         create_parents(preview, &file.key).map_err(failed)?;
         private_file::write(&path, file.content.bytes()).map_err(failed)?;
         if let Some(old) =

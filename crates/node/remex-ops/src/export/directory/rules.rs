@@ -60,6 +60,14 @@ impl FileRules {
         files::is_hidden(name) && !self.hidden.iter().any(allows)
     }
 
+    /// Returns whether a key must not replace this existing file. The user watches only the first delivery, and a later key
+    /// could have the name of any file in the directory.
+    pub(super) fn protects(&self, name: &Key) -> bool {
+        self.pruning == Pruning::Delivered
+            && !self.delivered.is_empty()
+            && !self.delivered.contains(name)
+    }
+
     /// Returns whether the export deletes this file if it has no key.
     pub(super) fn prunes(&self, name: &Key) -> bool {
         let is_selected = match self.pruning {

@@ -24,7 +24,12 @@ pub struct Scratch {
 }
 
 impl Scratch {
-    pub(super) fn new(parent: &Path) -> Result<Self, Error> {
+    /// Creates a directory in `parent`, and deletes those that killed processes have left there.
+    ///
+    /// # Errors
+    /// Fails if `parent` cannot be created or written.
+    pub fn new(parent: &Path) -> Result<Self, Error> {
+        drop(Self::abandoned(parent));
         create_root(parent)?;
         let failed = |error| unwritable(parent, &error);
         let mut builder = tempfile::Builder::new();

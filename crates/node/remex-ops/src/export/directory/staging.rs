@@ -56,8 +56,6 @@ impl Staging {
         mut progress: impl FnMut(),
     ) -> Result<Self, Error> {
         let root = plan.root.clone();
-        // These files replace whatever a killed export has prepared.
-        drop(Scratch::abandoned(&root));
         let scratch = Scratch::new(&root)?;
         let list = private_file::create(scratch.path().join(GROWING_LIST));
         let list = BufWriter::new(list.map_err(|error| unwritable(&root, &error))?);
@@ -112,6 +110,9 @@ impl Staging {
             }
             Some(Err(error)) => return Err(error),
         };
+        if step == OVERWRITE {
+            reserve(&open_in_place(path)?, content.len() as u64)?;
+        }
         if self.is_synced && !content.is_empty() {
             new.sync_all()?;
         }
@@ -129,7 +130,7 @@ impl Staging {
     /// Finds the usual reasons for which a step would fail after others have succeeded.
     fn check_step(&self, step: u8, name: &Key) -> io::Result<()> {
         if step == OVERWRITE {
-            return Ok(access(self.root.join(relative(name)), Access::WRITE_OK)?);
+            return Ok(());
         }
         let is_directory =
             |path: &PathBuf| path.symlink_metadata().is_ok_and(|found| found.is_dir());
@@ -231,9 +232,28 @@ fn rename(new: &Path, path: &Path, step: u8) -> io::Result<()> {
     }
 }
 
-fn overwrite(new: &Path, path: &Path) -> io::Result<()> {
+fn open_in_place(path: &Path) -> io::Result<File> {
     let no_link = OFlags::NOFOLLOW.bits().cast_signed();
-    let mut old = File::options().write(true).custom_flags(no_link).open(path)?;
+    File::options().write(true).custom_flags(no_link).open(path)
+}
+
+/// Allocates disk space without changing the content, so that a full disk cannot leave half of each version.
+#[cfg(target_os = "linux")]
+fn reserve(file: &File, bytes: u64) -> io::Result<()> {
+    match rustix::fs::fallocate(file, rustix::fs::FallocateFlags::KEEP_SIZE, 0, bytes.max(1)) {
+        Err(rustix::io::Errno::NOTSUP) => Ok(()),
+        reserved => Ok(reserved?),
+    }
+}
+
+#[cfg(not(target_os = "linux"))]
+fn reserve(_file: &File, _bytes: u64) -> io::Result<()> {
+    Ok(())
+}
+
+fn overwrite(new: &Path, path: &Path) -> io::Result<()> {
+    let mut old = open_in_place(path)?;
+    reserve(&old, new.metadata()?.len())?;
     let length = io::copy(&mut File::open(new)?, &mut old)?;
     old.set_len(length)?;
     old.sync_all()

@@ -528,11 +528,11 @@ mod tests {
 
     #[test]
     fn programs_without_a_common_version_refuse_each_other() {
-        let newest = ClusterVersion(9);
+        let newest = ClusterVersion(99);
         let newer = SupportedVersions { oldest: newest, newest };
         let remote = Handshake { version: "9.0.0".to_owned(), supports: newer, ..handshake() };
         let refusal = handshake().check_version(&remote).unwrap_err();
-        assert!(refusal.reason.contains("9.0.0") && refusal.reason.contains("version 9"));
+        assert!(refusal.reason.contains("9.0.0") && refusal.reason.contains("version 99"));
         assert!(handshake().check_version(&handshake()).is_ok());
     }
 

@@ -126,7 +126,7 @@ impl<'a> Folder<'a> {
         let values = Arc::new(values);
         for template in &self.templates {
             files
-                .add_generated(&template.output, template.render(&values)?)
+                .add_generated(&template.output, template.render(&values).await?)
                 .map_err(local_failure)?;
         }
         Ok(revision)

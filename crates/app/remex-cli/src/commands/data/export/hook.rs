@@ -7,7 +7,7 @@ use std::pin::pin;
 use std::process::Stdio;
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process_group};
+use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process_group, wait};
 use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe::Receiver;
 use tokio::process::Command;
@@ -53,7 +53,7 @@ pub(super) async fn check(script: &str, preview: &Path, limit: Duration) -> Resu
     result.map_err(|cause| {
         let separator = if printed.is_empty() { "" } else { ": " };
         let message = format!(
-            "kept the old files, because --check {cause}{separator}{}",
+            "--check {cause}, so the old files stay{separator}{}",
             &printed[reason_start..]
         );
         Failure::new(Exit::CheckFailed, message)
@@ -99,6 +99,8 @@ async fn run(mut command: Command, limit: Duration) -> Result<(), String> {
     };
     // A command that finishes by itself may have started a service on purpose.
     group.0 = None;
+    // The first process of a container inherits what earlier commands have left behind.
+    while getpid().is_init() && matches!(wait(WaitOptions::NOHANG), Ok(Some(_))) {}
     let status = status.map_err(cannot_run)?;
     if status.success() { Ok(()) } else { Err(format!("failed ({status})")) }
 }

@@ -52,6 +52,9 @@ impl Export {
         if self.is_delivery() {
             layers::refuse_blank(prefixes)?;
         }
+        if self.check.as_ref().is_some_and(|check| !check.contains("REMEX_NEW_DIR")) {
+            globals.note("--check does not mention $REMEX_NEW_DIR, so it sees the old files unless its program reads that variable");
+        }
         if self.follow && self.prune && !globals.yes {
             let message =
                 "with --follow, --prune deletes every file without a key, and cannot ask each time";

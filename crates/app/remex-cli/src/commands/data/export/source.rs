@@ -3,10 +3,10 @@
 use remex_client::{Export as ExportOptions, ExportStream, Moment};
 use remex_ops::export::ExportedKey;
 use remex_ops::import::Entry;
-use remex_ops::side_effects::{SideEffects, ends_within_name};
+use remex_ops::side_effects::{SideEffects, ends_within_name, is_marker};
 
 use super::arguments::Export;
-use crate::commands::data::follow::layers::{Layer, Layers, is_marker};
+use crate::commands::data::follow::layers::{Layer, Layers};
 use crate::commands::transfer::{Progress, local_failure};
 use crate::commands::{selection, warnings};
 use crate::requester::Requester;

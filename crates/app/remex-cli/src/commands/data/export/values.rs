@@ -15,7 +15,7 @@ const KEY_OVERHEAD_BYTES: usize = 128;
 
 #[derive(Debug)]
 pub(super) struct Values {
-    prefixes: Vec<String>,
+    pub(super) prefixes: Vec<String>,
     /// The values, under their keys without the prefix.
     pub(super) by_name: BTreeMap<String, Value>,
     bytes: usize,

@@ -22,10 +22,6 @@ impl Layer {
     }
 }
 
-pub(crate) fn is_marker(key: &[u8], value: &[u8]) -> bool {
-    key.ends_with(b"/") && value.is_empty()
-}
-
 /// Refuses the prefix `''`, which usually comes from a shell variable that is not set.
 pub(crate) fn refuse_blank(prefixes: &[String]) -> Result<(), Failure> {
     if prefixes.iter().any(String::is_empty) {

@@ -11,7 +11,7 @@ mod report;
 use std::convert::Infallible;
 use std::time::Duration;
 
-use remex_client::{Consistency, Watch, WatchStream};
+use remex_client::{ChangeKind, Consistency, Watch, WatchEvent, WatchStream};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use self::report::{Reporter, Status};
@@ -24,6 +24,15 @@ use crate::terminal::output::{self, Label};
 const QUIET: Duration = Duration::from_millis(150);
 /// Constant changes delay a pass by at most this time.
 const SETTLE_MAX: Duration = Duration::from_secs(4);
+
+/// The same two limits after a revision that may be one step of a large import, revert or delete.
+const STEP_QUIET: Duration = Duration::from_secs(3);
+const STEPS_MAX: Duration = Duration::from_secs(120);
+/// Steps have no mark, but they are at least this large with the default limits.
+const STEP_KEYS_MIN: usize = 500;
+const STEP_BYTES_MIN: usize = 1 << 20;
+/// The event of a delete does not show how large the values were.
+const STEP_DELETES_MIN: usize = 8;
 
 /// Pause after the first failure. It doubles with each further one.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_secs(1);
@@ -49,10 +58,14 @@ pub(super) struct Follower<'a> {
     stream: Option<WatchStream>,
     /// The revision of the last event of `stream`.
     last_change: Option<u64>,
+    /// Until this time, another step may follow the last one.
+    next_step_by: Instant,
     reporter: Option<Reporter>,
     status: Status,
-    /// Number of passes in a row that have failed.
+    /// Number of passes in a row that have failed without a change in between.
     failures: u32,
+    /// The kind of their last failure.
+    last_exit: Option<Exit>,
 }
 
 impl<'a> Follower<'a> {
@@ -77,9 +90,11 @@ impl<'a> Follower<'a> {
             watch,
             stream: None,
             last_change: None,
+            next_step_by: Instant::now(),
             reporter,
             status,
             failures: 0,
+            last_exit: None,
         })
     }
 
@@ -117,7 +132,15 @@ impl<'a> Follower<'a> {
         if self.stream.is_none() {
             self.last_change = None;
             self.requester.print_verbose(&self.watch.call());
-            self.stream = Some(self.requester.client.watch(self.watch.clone()).await?);
+            match self.requester.client.watch(self.watch.clone()).await {
+                Ok(stream) => self.stream = Some(stream),
+                // A limit on watches need not keep the application from its configuration.
+                Err(error) if matches!(error.status, Some(403 | 429)) => {
+                    receiver.deliver(&self.requester).await?;
+                    return Err(error.into());
+                }
+                Err(error) => return Err(error.into()),
+            }
         }
         let read = receiver.deliver(&self.requester).await?;
         // Each follower reads at another revision of a busy store. With that of the change, all report the same number.
@@ -137,8 +160,17 @@ impl<'a> Follower<'a> {
                 }
             }
             Err(failure) => {
+                // The texts of one failure can differ, for example by the time in the output of a check.
+                let is_repeated = self.failures > 0
+                    && self.last_exit == Some(failure.exit)
+                    && failure.exit != Exit::Usage;
                 self.failures = self.failures.saturating_add(1);
-                self.status.error = Some(failure.message.clone());
+                self.last_exit = Some(failure.exit);
+                self.status.error = if is_repeated {
+                    previous_error.clone()
+                } else {
+                    Some(failure.message.clone())
+                };
                 if self.status.error != previous_error {
                     show(failure, globals);
                 }
@@ -167,19 +199,34 @@ impl<'a> Follower<'a> {
     async fn wait_for_change(&mut self) {
         let Some(stream) = &mut self.stream else { return std::future::pending().await };
         match stream.next_on_connection().await {
-            Ok(Some(event)) => self.last_change = Some(event.revision),
+            Ok(Some(event)) => {
+                self.last_change = Some(event.revision);
+                if may_be_step(&event) {
+                    self.next_step_by = Instant::now() + STEP_QUIET;
+                }
+            }
             Ok(None) | Err(_) => self.stream = None,
         }
     }
 
     async fn settle(&mut self) {
-        let end = Instant::now() + SETTLE_MAX;
-        while Instant::now() < end {
-            if timeout_at(end.min(Instant::now() + QUIET), self.wait_for_change()).await.is_err() {
-                break;
+        let start = Instant::now();
+        loop {
+            let now = Instant::now();
+            let quiet_at = (now + QUIET).min(start + SETTLE_MAX);
+            let end = quiet_at.max(self.next_step_by).min(start + STEPS_MAX);
+            if end <= now || timeout_at(end, self.wait_for_change()).await.is_err() {
+                return;
             }
         }
     }
+}
+
+fn may_be_step(event: &WatchEvent) -> bool {
+    let changes = &event.changes;
+    let bytes: usize = changes.iter().map(|change| change.json.len()).sum();
+    let deletes = changes.iter().filter(|change| change.kind == ChangeKind::Delete).count();
+    changes.len() >= STEP_KEYS_MIN || bytes >= STEP_BYTES_MIN || deletes >= STEP_DELETES_MIN
 }
 
 /// Prints a failure after which the command goes on.

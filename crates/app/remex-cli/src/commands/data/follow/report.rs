@@ -113,18 +113,27 @@ impl Writer {
         loop {
             match self.keep_current().await {
                 Err(error) if error.code == "lease_not_found" => self.lease = None,
+                Err(error) if !error.is_transient() => self.withdraw(&error).await,
                 // The loop of the follower shows an outage.
-                Err(error) if !error.is_transient() && !self.is_failing => {
-                    self.is_failing = true;
-                    warnings::print(&[format!(
-                        "cannot write the report `{}`: {}",
-                        self.key, error.problem.detail
-                    )]);
-                }
                 Ok(()) | Err(_) => {}
             }
             sleep(RETRY_PAUSE).await;
         }
+    }
+
+    /// Ends a report that cannot be updated, because it could show success forever.
+    async fn withdraw(&mut self, error: &Error) {
+        if !std::mem::replace(&mut self.is_failing, true) {
+            warnings::print(&[format!(
+                "cannot write the report `{}`: {}",
+                self.key, error.problem.detail
+            )]);
+        }
+        if let Some(lease) = self.lease.take() {
+            lease.revoke().await.ok();
+        }
+        // Each attempt costs the cluster a lease.
+        sleep(TTL / 2).await;
     }
 
     /// Writes each new status, until the key may have disappeared.

@@ -1,17 +1,17 @@
 //! `--cache`: a private file with the last variables, from which a command starts while the cluster is unavailable.
 
-use std::fs::{DirBuilder, File};
-use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, MetadataExt};
+use std::fs::{self, File};
+use std::io::{self, Read, Write};
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
-use remex_input::temporary::Temporary;
-use remex_input::{lookup, text};
-use rustix::process::geteuid;
+use remex_input::{lookup, private_file, text};
+use remex_ops::export::Scratch;
+use rustix::process::{getegid, geteuid, getgroups};
 use serde::{Deserialize, Serialize};
 
 use super::arguments::Run;
@@ -19,12 +19,14 @@ use super::variables::{Variable, Variables, refuse_protected};
 use crate::commands::warnings;
 use crate::terminal::exit::{Exit, Failure};
 
+const START: &[u8] = br#"{"remex_cache":"#;
 const VERSION: u32 = 1;
 const BYTES_MAX: u64 = 64 << 20;
 
 /// The content of the file.
 #[derive(Serialize, Deserialize)]
 struct Saved {
+    #[serde(rename = "remex_cache")]
     version: u32,
     /// The Unix time of the read, in seconds.
     time: i64,
@@ -64,20 +66,28 @@ pub(super) fn save(options: &Run, variables: &Variables) -> Result<(), Failure> 
 }
 
 fn write(path: &Path, saved: &Saved) -> io::Result<()> {
-    // The rename would also replace a device such as /dev/null.
-    if path.symlink_metadata().is_ok_and(|found| !found.is_file()) {
-        return Err(io::Error::other("it is not a regular file"));
+    if !may_replace(path)? {
+        return Err(io::Error::other("it is not a cache; delete it, or name another file"));
     }
     let path = std::path::absolute(path)?;
     let folder = path.parent().ok_or(io::ErrorKind::IsADirectory)?;
-    DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
-    // A temporary file has the mode 0600.
-    let mut file =
-        Temporary::create(|| tempfile::Builder::new().prefix(".remex-").tempfile_in(folder))?;
-    file.write_all(&serde_json::to_vec(saved)?)?;
-    file.as_file().sync_all()?;
-    file.finish(|file| file.persist(&path))?;
-    Ok(())
+    let scratch = Scratch::new(folder).map_err(|error| io::Error::other(error.detail))?;
+    let new_path = scratch.path().join("cache");
+    let mut new = private_file::create(&new_path)?;
+    new.write_all(&serde_json::to_vec(saved)?)?;
+    new.sync_all()?;
+    fs::rename(new_path, path)
+}
+
+/// Returns false for a path that the user has named by mistake, such as `app.yaml` or `/dev/null`.
+fn may_replace(path: &Path) -> io::Result<bool> {
+    let Ok(found) = path.symlink_metadata() else { return Ok(true) };
+    if !found.is_file() {
+        return Ok(false);
+    }
+    let mut start = Vec::new();
+    File::open(path)?.take(START.len() as u64).read_to_end(&mut start)?;
+    Ok(START.starts_with(&start))
 }
 
 /// Returns the saved variables in place of a read that has failed, and tells the user. Only an outage allows that.
@@ -118,7 +128,11 @@ fn read(path: &Path, options: &Run) -> Result<Saved, String> {
     let file = File::open(path).map_err(|error| error.to_string())?;
     let found = file.metadata().map_err(|error| error.to_string())?;
     let has_trusted_owner = [0, geteuid().as_raw()].contains(&found.uid());
-    if !has_trusted_owner || found.mode() & 0o002 != 0 {
+    // Kubernetes makes the files of a volume writable for a group of the Pod.
+    let mut groups = getgroups().into_iter().flatten().chain([getegid()]);
+    let foreign_writers =
+        if groups.any(|group| group.as_raw() == found.gid()) { 0o002 } else { 0o022 };
+    if !has_trusted_owner || found.mode() & foreign_writers != 0 {
         return Err("another user can write it".to_owned());
     }
     let json = text::take_text(file, BYTES_MAX).map_err(|cause| cause.of("it").message())?;

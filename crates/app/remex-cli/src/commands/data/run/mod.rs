@@ -72,6 +72,10 @@ impl Run {
             }
         };
         variables.note_line_break(globals);
+        // Variables with which nothing can start must not replace the cache.
+        if self.follow || self.cache.is_some() {
+            supervisor::check_start(self, &variables)?;
+        }
         // A full disk must not keep the application from starting.
         if let Err(failure) = cache::save(self, &variables) {
             warnings::print(&[failure.message]);
@@ -133,9 +137,13 @@ impl Receiver for Application<'_> {
                 variables.revision
             ));
             let (done, restarted) = oneshot::channel();
-            // Both fail only if the supervisor has returned, which also ends this loop.
             self.restarts.send(Restart { variables: variables.clone(), done }).await.ok();
-            restarted.await.ok();
+            if restarted.await.is_err() {
+                return Err(Failure::new(
+                    Exit::Failure,
+                    "the command is not restarted, because a signal has asked it to end",
+                ));
+            }
         }
         self.variables = variables;
         self.is_saved = false;

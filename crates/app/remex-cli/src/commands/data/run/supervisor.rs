@@ -45,7 +45,6 @@ impl<'a> Supervisor<'a> {
         variables: &Variables,
         signals: Signals,
     ) -> Result<Self, Failure> {
-        check_start(options, variables)?;
         let exits = unix::signal(SignalKind::child()).map_err(cannot_start)?;
         let tree = Tree::start("run", &options.command, variables.pairs())?;
         Ok(Self { options, signals, exits, tree, is_ending: false })
@@ -65,7 +64,10 @@ impl<'a> Supervisor<'a> {
                 biased;
                 signal = self.signals.next() => self.forward(signal),
                 _ = self.exits.recv() => {}
-                Some(restart) = restarts.recv(), if !self.is_ending => {
+                Some(restart) = restarts.recv() => {
+                    if self.is_ending {
+                        continue;
+                    }
                     let code = self.stop().await;
                     if self.is_ending {
                         return Ok(code);

@@ -5,15 +5,15 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 
 use remex_client::{ExactItem, ExactPage, Key, List};
-use remex_ops::side_effects::SideEffects;
+use remex_ops::side_effects::{SideEffects, is_lock, is_marker};
 
 use super::arguments::Run;
-use crate::commands::data::follow::layers::{Layer, Layers, is_marker};
-use crate::commands::warnings::Warnings;
+use crate::commands::data::follow::layers::{Layer, Layers};
+use crate::commands::warnings;
 use crate::options::Globals;
 use crate::requester::Requester;
 use crate::terminal::exit::{Exit, Failure};
-use crate::terminal::output;
+use crate::terminal::{output, shell};
 
 /// The limit of Linux for `NAME=VALUE` with its final zero byte.
 const VARIABLE_BYTES_MAX: usize = 128 * 1024;
@@ -25,7 +25,7 @@ const PAGE_KEYS: usize = 1000;
 const PROTECTED: &str = "PATH HOME SHELL IFS BASH_ENV BASHOPTS SHELLOPTS PS4 PROMPT_COMMAND ZDOTDIR LD_* DYLD_* \
     GCONV_PATH GLIBC_TUNABLES OPENSSL_CONF PYTHONPATH PYTHONHOME PYTHONSTARTUP PYTHONWARNINGS NODE_OPTIONS NODE_PATH \
     PERL5* PERLLIB RUBYOPT RUBYLIB CLASSPATH JAVA_TOOL_OPTIONS JDK_JAVA_OPTIONS _JAVA_OPTIONS GIT_SSH* GIT_CONFIG* \
-    GIT_EXEC_PATH REMEX_*";
+    GIT_EXEC_PATH PYTHONUSERBASE REMEX_*";
 
 #[derive(Clone, Debug)]
 pub(super) struct Variable {
@@ -69,7 +69,6 @@ impl Variables {
 pub(super) struct Reader<'a> {
     options: &'a Run,
     layers: Layers,
-    warnings: Warnings,
 }
 
 /// The state of one read of all prefixes.
@@ -83,7 +82,7 @@ struct Reading {
 
 impl<'a> Reader<'a> {
     pub(super) fn new(options: &'a Run) -> Self {
-        Self { options, layers: Layers::default(), warnings: Warnings::default() }
+        Self { options, layers: Layers::default() }
     }
 
     pub(super) async fn read(&mut self, requester: &Requester<'_>) -> Result<Variables, Failure> {
@@ -99,7 +98,14 @@ impl<'a> Reader<'a> {
             for variable in found.values() {
                 effects.check_sibling(prefix.as_bytes(), &variable.key.as_str().into());
             }
-            self.warnings.print_new(effects.warnings());
+            if options.is_strict() && effects.siblings() > 0 {
+                let message = format!(
+                    "the prefix `{prefix}` does not end with a slash, so it also selects keys outside of that folder"
+                );
+                return Err(Failure::usage(message)
+                    .hint(format!("use --prefix {}", shell::quoted(&format!("{prefix}/")))));
+            }
+            warnings::print(&effects.warnings());
             by_name.extend(found);
         }
         if options.is_strict() {
@@ -124,9 +130,19 @@ impl<'a> Reader<'a> {
             ..List::default()
         };
         loop {
-            let page: ExactPage = requester.send(&list.call(prefix)).await?.json()?;
+            let page: ExactPage = match requester.send(&list.call(prefix)).await {
+                // The usual exit code would count a quota as an outage.
+                Err(error) if error.code == "rate_limited" && self.options.cache.is_some() => {
+                    return Err(Failure { exit: Exit::Denied, ..error.into() });
+                }
+                response => response?.json()?,
+            };
             reading.revision.get_or_insert(page.revision);
             for item in page.items {
+                // An application that takes a lock under its prefix would restart forever.
+                if self.options.is_strict() && holds_lock(&item) {
+                    continue;
+                }
                 let value = self.value(&item);
                 let Some(name) = self.name(prefix, &item.key, &value)? else {
                     has_marker = true;
@@ -209,6 +225,11 @@ pub(super) fn refuse_protected(name: &str, key: &str, allowed: &[String]) -> Res
     let hint =
         format!("add --name-prefix APP_, or --allow {name} if you trust all writers of the key");
     Err(Failure::new(Exit::Protected, message).hint(hint))
+}
+
+fn holds_lock(item: &ExactItem) -> bool {
+    let lease = item.lease.as_ref().and_then(|id| u64::from_str_radix(id, 16).ok());
+    lease.is_some_and(|lease| is_lock(&item.key.to_string().into(), lease))
 }
 
 /// Returns whether a value is a word with the line break that `echo` and editors add to a file.

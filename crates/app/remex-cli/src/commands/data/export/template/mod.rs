@@ -2,20 +2,24 @@
 //!
 //! Only the local file is a template. Values are data, and the template can read neither other files nor variables.
 
+mod filters;
 mod json;
+mod lookup;
 
-use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use minijinja::syntax::SyntaxConfig;
-use minijinja::value::{Rest, ValueKind};
-use minijinja::{AutoEscape, Environment, Error, ErrorKind, State, UndefinedBehavior, Value};
+use minijinja::value::Rest;
+use minijinja::{AutoEscape, Environment, Error, ErrorKind, UndefinedBehavior, Value};
 use remex_input::text;
 use remex_ops::export::FileRules;
 
+use self::lookup::Lookup;
 use super::values::Values;
+use crate::commands::transfer::blocking;
 use crate::terminal::exit::Failure;
 use crate::terminal::output;
 
@@ -50,9 +54,11 @@ impl Template {
     }
 
     /// Reads the template again, so that a follower notices a correction, and renders it.
-    pub(super) fn render(&self, values: &Arc<Values>) -> Result<Vec<u8>, Failure> {
+    pub(super) async fn render(&self, values: &Arc<Values>) -> Result<Vec<u8>, Failure> {
         let source = text::read(&self.path, SOURCE_BYTES_MAX)?;
-        render(&source, values).map_err(|error| failure(&self.path, &error))
+        let values = Arc::clone(values);
+        let rendered = blocking(move || Ok(render(&source, &values))).await?;
+        rendered.map_err(|error| failure(&self.path, &error))
     }
 }
 
@@ -100,92 +106,34 @@ fn environment<'source>() -> Environment<'source> {
     // Errors then name the undefined variable, also in an optimized build.
     environment.set_debug(true);
     environment.set_fuel(Some(FUEL));
-    environment.set_formatter(|output, _state, value| {
+    let printed_bytes = AtomicUsize::new(0);
+    environment.set_formatter(move |output, _state, value| {
         // Strict mode has refused all undefined values here, except for that of `a if b` without `else`.
-        if !value.is_undefined() {
-            output.write_str(&json::to_text(value)?)?;
+        if value.is_undefined() {
+            return Ok(());
         }
-        Ok(())
+        let text = json::to_text(value)?;
+        // A macro collects its output in memory, where the limit of the result does not see it.
+        if printed_bytes.fetch_add(text.len(), Ordering::Relaxed) > 4 * OUTPUT_BYTES_MAX {
+            return Err(ErrorKind::WriteFailure.into());
+        }
+        Ok(output.write_str(&text)?)
     });
-    environment.set_unknown_method_callback(call_map_method);
-    environment.add_filter("tojson", json::write);
-    environment.add_filter("fromjson", |value: &Value| json::parse(&json::to_text(value)?));
-    environment.add_filter("shell", quote_for_shell);
-    // Ansible has this name for it.
-    environment.add_filter("quote", quote_for_shell);
+    filters::add_to(&mut environment);
     environment
 }
 
 fn render(source: &str, values: &Arc<Values>) -> Result<Vec<u8>, Error> {
     let mut environment = environment();
-    let shared = Arc::clone(values);
+    let lookup = Arc::new(Lookup::new(Arc::clone(values)));
+    let shared = Arc::clone(&lookup);
     environment
-        .add_function("key", move |name: &str, default: Rest<Value>| key(&shared, name, &default));
-    let shared = Arc::clone(values);
-    environment.add_function("keys", move |folder: Option<&str>| {
-        keys(&shared, folder.unwrap_or_default())
-    });
+        .add_function("key", move |name: &str, default: Rest<Value>| shared.key(name, &default));
+    environment
+        .add_function("keys", move |folder: Option<&str>| lookup.keys(folder.unwrap_or_default()));
     let mut output = BoundedOutput(Vec::new());
     environment.template_from_str(source)?.render_captured_to((), &mut output)?;
     Ok(output.0)
-}
-
-fn key(values: &Values, name: &str, default: &[Value]) -> Result<Value, Error> {
-    match (values.by_name.get(name), default) {
-        (_, [_, _, ..]) => Err(ErrorKind::TooManyArguments.into()),
-        (Some(value), _) => convert(name, value),
-        (None, [default]) => Ok(default.clone()),
-        (None, []) => Err(json::invalid(format!(
-            "the key {} does not exist; for an optional key, write key(NAME, DEFAULT)",
-            values.describe(name)
-        ))),
-    }
-}
-
-/// Returns the keys below a folder, under the rest of their names.
-fn keys(values: &Values, folder: &str) -> Result<Value, Error> {
-    let start = if folder.is_empty() || folder.ends_with('/') {
-        folder.to_owned()
-    } else {
-        format!("{folder}/")
-    };
-    let mut found = BTreeMap::new();
-    for (name, value) in values.by_name.range(start.clone()..) {
-        let Some(rest) = name.strip_prefix(&start) else { break };
-        found.insert(rest.to_owned(), convert(name, value)?);
-    }
-    Ok(found.into())
-}
-
-fn convert(name: &str, value: &remex_model::Value) -> Result<Value, Error> {
-    match str::from_utf8(&value.bytes) {
-        Ok(text) if value.json => json::parse(text),
-        Ok(text) => Ok(text.into()),
-        Err(_) => Err(json::invalid(format!("the value of `{name}` is not text"))),
-    }
-}
-
-/// Adds the methods of Python's dictionaries that Jinja templates commonly use.
-fn call_map_method(
-    state: &mut State<'_, '_>,
-    map: &Value,
-    method: &str,
-    arguments: &[Value],
-) -> Result<Value, Error> {
-    match (map.kind(), method, arguments) {
-        (ValueKind::Map, "items", []) => state.apply_filter("items", std::slice::from_ref(map)),
-        (ValueKind::Map, "keys", []) => Ok(map.try_iter()?.collect()),
-        (ValueKind::Map, "values", []) => map.try_iter()?.map(|name| map.get_item(&name)).collect(),
-        _ => Err(ErrorKind::UnknownMethod.into()),
-    }
-}
-
-fn quote_for_shell(value: &Value) -> Result<String, Error> {
-    let text = json::to_text(value)?;
-    if text.contains('\0') {
-        return Err(json::invalid("a shell cannot read a value with a zero byte"));
-    }
-    Ok(remex_input::shell::quoted(&text))
 }
 
 struct BoundedOutput(Vec<u8>);
@@ -226,6 +174,7 @@ mod tests {
     #[test]
     fn values_stay_data_and_keep_their_form() {
         for (source, expected) in [
+            ("{{ 'Off' | bool }} {{ key('debug') | bool }} {{ 1 | bool }}", "false false true"),
             ("{{ key('motto') }}", "{{ 7 * 7 }} it's \"$HOME\"\n"),
             ("{{ key('motto') | tojson }}", r#""{{ 7 * 7 }} it's \"$HOME\"\n""#),
             ("{{ key('motto') | shell }}", "'{{ 7 * 7 }} it'\\''s \"$HOME\"\n'"),
@@ -248,6 +197,9 @@ mod tests {
     fn missing_value_and_too_much_output_are_errors() {
         for (source, expected) in [
             ("\n{{ key('host') }}", "t.j2, line 2: the key `web/host` does not exist"),
+            ("{{ key('/debug', 1) }}", "without its prefix"),
+            ("{{ keys('web/up/') }}", "without its prefix"),
+            ("{{ key('motto') | bool }}", "neither"),
             ("{{ host }}", "undefined"),
             ("{{ key('up/a').host }}", "undefined"),
             ("{{ [key('up/a').host] | tojson }}", "undefined"),

@@ -65,7 +65,7 @@ pub(crate) async fn list(
     if is_known { Ok(derived.page) } else { Err(refusal) }
 }
 
-/// A page at an earlier revision than the one that was read.
+/// A page at an old revision, which was derived from the state at `oldest`.
 pub(crate) struct Derived {
     pub(crate) page: ListResponse,
     oldest: Revision,

@@ -56,7 +56,7 @@ fn deleted_key_takes_its_file_but_deleted_prefix_takes_nothing() {
     site.wait_for_file("loaded", "45x");
 
     site.run("remex put prod/own stray");
-    wait_for_message(&follower, "a file that no key has delivered");
+    wait_for_message(&follower, "a file that --follow has not written");
     site.run("remex del --prefix prod/ --yes");
     wait_for_message(&follower, "no key starts with `prod/`");
     assert_eq!(site.run("cat conf/*"), "45x");

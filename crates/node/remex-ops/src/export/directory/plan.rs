@@ -183,7 +183,7 @@ fn compare(root: &Path, entry: &Entry, rules: &FileRules) -> Result<Option<FileC
             if !is_equal && !is_generated && found.len() > 0 && rules.protects(&entry.key) {
                 return refuse(
                     &path,
-                    "a file that no key has delivered",
+                    "a file that --follow has not written",
                     "rename the key, or empty the file so that the key may fill it",
                 );
             }

@@ -52,6 +52,7 @@ pub(super) fn describe(api: &mut Api) {
     write_key(api);
     patch_key(api);
     many_keys(api);
+    transaction(api);
     sizes(api);
     transfer::import(api);
     watch(api);
@@ -226,6 +227,9 @@ fn many_keys(api: &mut Api) {
             .errors(KEY_ERRORS)
             .errors(&[KeyNotFound, LeaseNotFound, RevisionMismatch, ValueTooLarge]);
     }
+}
+
+fn transaction(api: &mut Api) {
     api.add("run_transaction", "Run operations that depend on conditions")
         .body::<TransactionBody<'_>>()
         .idempotent()

@@ -86,7 +86,8 @@ fn descendants() -> Vec<Pid> {
     let processes =
         entries.filter_map(|entry| Pid::from_raw(entry.file_name().to_str()?.parse().ok()?));
     let mut others: Vec<_> = processes.map(|process| (process, parent_of(process))).collect();
-    let (mut found, mut next) = (vec![getpid()], 0);
+    let mut found = vec![getpid()];
+    let mut next = 0;
     while let Some(&current) = found.get(next) {
         let children = others.extract_if(.., |(_, parent)| *parent == Some(current));
         found.extend(children.map(|(child, _)| child));

@@ -52,7 +52,7 @@ impl Lookup {
                 found.insert(rest.to_owned(), self.key(name, &[])?);
             }
             if found.is_empty() {
-                self.refuse_mistake(folder)?;
+                self.refuse_mistake(&start)?;
             }
             Ok(found.into())
         })
@@ -60,12 +60,19 @@ impl Lookup {
 
     /// Refuses the spellings of other tools, which would otherwise give a default or an empty list.
     fn refuse_mistake(&self, name: &str) -> Result<(), Error> {
-        let has_prefix = self
+        let trimmed = name.trim_start_matches('/').trim_end_matches("*/");
+        let meant = self
             .values
             .prefixes
             .iter()
-            .any(|prefix| !prefix.is_empty() && name.starts_with(prefix));
-        if has_prefix || name.starts_with('/') || name.contains('*') {
+            .find_map(|prefix| trimmed.strip_prefix(prefix))
+            .unwrap_or(trimmed);
+        // A name can come from a value, so only existing keys show that it is a mistake.
+        let next = self.values.by_name.range(meant.to_owned()..).next();
+        let exists = next.is_some_and(|(key, _)| {
+            key == meant || (meant.ends_with('/') && key.starts_with(meant))
+        });
+        if meant != name && exists {
             return Err(json::invalid(format!(
                 "nothing has the name `{name}`; write a key without its prefix, a leading slash or `*`"
             )));

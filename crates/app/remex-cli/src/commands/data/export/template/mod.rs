@@ -175,6 +175,7 @@ mod tests {
     fn values_stay_data_and_keep_their_form() {
         for (source, expected) in [
             ("{{ 'Off' | bool }} {{ key('debug') | bool }} {{ 1 | bool }}", "false false true"),
+            ("{{ key('limit/*.a', 5) }} {{ keys('web/') }}", "5 {}"),
             ("{{ key('motto') }}", "{{ 7 * 7 }} it's \"$HOME\"\n"),
             ("{{ key('motto') | tojson }}", r#""{{ 7 * 7 }} it's \"$HOME\"\n""#),
             ("{{ key('motto') | shell }}", "'{{ 7 * 7 }} it'\\''s \"$HOME\"\n'"),
@@ -200,6 +201,7 @@ mod tests {
             ("{{ key('/debug', 1) }}", "without its prefix"),
             ("{{ keys('web/up/') }}", "without its prefix"),
             ("{{ key('motto') | bool }}", "neither"),
+            ("{{ keys('up/*') }}", "without its prefix"),
             ("{{ host }}", "undefined"),
             ("{{ key('up/a').host }}", "undefined"),
             ("{{ [key('up/a').host] | tojson }}", "undefined"),

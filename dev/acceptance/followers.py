@@ -11,7 +11,7 @@ from http.client import HTTPConnection
 from pathlib import Path
 
 from dev.acceptance.cluster import Cluster, Store
-from dev.acceptance.processes import Process, expect, kill, start, wait_for
+from dev.acceptance.processes import Process, expect, kill, run, start, wait_for
 
 PORT = 23790
 KEYS = 100
@@ -83,8 +83,12 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as name, chdir(name), ExitStack() as running:
         tempfile.tempdir = name
         Path("logs").mkdir()
-        cluster = running.enter_context(Cluster(Store("remex", program), port=PORT))
+        cluster = Cluster(Store("remex", program), port=PORT)
+        for node in cluster.nodes:
+            cluster.start_node(node)
+            running.callback(node.kill)
         os.environ["REMEX_ENDPOINTS"] = cluster.urls
+        wait_for("healthy nodes", lambda: run(program, "health"), 30)
         connection = HTTPConnection("127.0.0.1", PORT)
         for key in range(KEYS):
             put(connection, key, "x" * 100)

@@ -33,7 +33,7 @@ pub(super) async fn run(adoption: &Adoption, server: &Server) -> Result<Option<F
 pub(super) fn warn_if_empty(server: &Server) {
     if server.etcd.as_ref().is_some_and(|etcd| etcd.misses_data) {
         let path = server.node.data_dir.display();
-        tracing::warn!(%path, "--adopt has found no data of etcd, so this node starts empty; check --data-dir");
+        tracing::warn!(%path, "--adopt has found no data of etcd, so this node starts empty; check the path and its mount");
     }
 }
 

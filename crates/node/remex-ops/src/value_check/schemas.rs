@@ -21,7 +21,7 @@ struct Cached {
     schema: Arc<Schema>,
 }
 
-/// Returns the compiled schema, or the reason why the text is none.
+/// Returns the compiled schema, or the reason why the text is not a valid schema.
 pub(super) fn compiled(text: &Bytes) -> Result<Arc<Schema>, String> {
     if let Some(schema) = find(text) {
         return Ok(schema);

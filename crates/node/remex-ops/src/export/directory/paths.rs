@@ -38,6 +38,14 @@ pub(super) fn metadata(path: &Path) -> Result<Option<Metadata>, Error> {
     }
 }
 
+/// Returns false for a link to a directory, and for a path that does not exist.
+pub(super) fn is_directory(path: &Path) -> io::Result<bool> {
+    match path.symlink_metadata() {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
+        found => Ok(found?.is_dir()),
+    }
+}
+
 /// Returns whether a name is a regular file, with no link on the way to it.
 pub(super) fn is_file(root: &Path, name: &Key) -> Result<bool, Error> {
     for parent in parents(root, name) {
@@ -58,7 +66,7 @@ pub(super) fn create_root(root: &Path) -> Result<(), Error> {
 
 pub(super) fn create_parents(root: &Path, name: &Key) -> io::Result<()> {
     for parent in parents(root, name) {
-        if !parent.symlink_metadata().is_ok_and(|found| found.is_dir()) {
+        if !is_directory(&parent)? {
             DirBuilder::new().mode(DIRECTORY_MODE).create(parent)?;
         }
     }

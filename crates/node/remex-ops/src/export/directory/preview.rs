@@ -80,8 +80,10 @@ impl OtherFiles<'_> {
         }
         let kind = entry.file_type()?;
         let place = self.preview.join(name);
-        if let Ok(exported) = place.symlink_metadata() {
-            return Ok(exported.is_dir() && kind.is_dir());
+        match place.symlink_metadata() {
+            Ok(exported) => return Ok(exported.is_dir() && kind.is_dir()),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            Err(error) => return Err(error),
         }
         let path = entry.path();
         if kind.is_dir() && last != ".git" && fs::read_dir(&path).is_ok() {

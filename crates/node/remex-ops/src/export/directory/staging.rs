@@ -16,7 +16,9 @@ use remex_model::{Error, Key};
 use rustix::fs::{Access, OFlags, access};
 
 use super::attributes;
-use super::paths::{allow_absent, create_parents, metadata, parents, relative, unwritable};
+use super::paths::{
+    allow_absent, create_parents, is_directory, metadata, parents, relative, unwritable,
+};
 use super::plan::{DirectoryPlan, FileChange};
 use super::rules::Pruning;
 use super::scratch::Scratch;
@@ -132,10 +134,15 @@ impl Staging {
         if step == OVERWRITE {
             return Ok(());
         }
-        let is_directory =
-            |path: &PathBuf| path.symlink_metadata().is_ok_and(|found| found.is_dir());
+        let mut deepest = None;
+        for parent in parents(&self.root, name) {
+            if !is_directory(&parent)? {
+                break;
+            }
+            deepest = Some(parent);
+        }
         // The root is writable, because the scratch directory is in it.
-        let Some(parent) = parents(&self.root, name).take_while(is_directory).last() else {
+        let Some(parent) = deepest else {
             return Ok(());
         };
         if matches!(step, ADD | REPLACE) && parent.metadata()?.dev() != self.root.metadata()?.dev()

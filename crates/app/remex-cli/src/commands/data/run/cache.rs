@@ -81,7 +81,10 @@ fn write(path: &Path, saved: &Saved) -> io::Result<()> {
 
 /// Returns false for a path that the user has named by mistake, such as `app.yaml` or `/dev/null`.
 fn may_replace(path: &Path) -> io::Result<bool> {
-    let Ok(found) = path.symlink_metadata() else { return Ok(true) };
+    let found = match path.symlink_metadata() {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(true),
+        found => found?,
+    };
     if !found.is_file() {
         return Ok(false);
     }

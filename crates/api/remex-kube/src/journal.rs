@@ -3,12 +3,11 @@
 //! Each write of an undo also puts a [`Mark`] into the key [`Registry::undo_mark`], in the same revision. So the record cannot
 //! differ from the writes, even after a crash. The log folds these writes into one row, and the undo of that row reverses them.
 
-use remex_model::{
-    Consistency, Error, ErrorCode, HistoryPosition, Key, KeyRange, ReadHistory, Record, Revision,
-};
+use remex_model::{Error, ErrorCode, Key, KeyRange, Record, Revision};
 use remex_ops::Call;
 use serde::{Deserialize, Serialize};
 
+use crate::history::HistoryPages;
 use crate::{ObjectId, Registry};
 
 /// Number of marks in one read.
@@ -60,15 +59,12 @@ impl Journal {
         undo: UndoId,
         last: Revision,
     ) -> Result<Self, Error> {
-        let mut read = ReadHistory::default();
-        read.range = KeyRange::single(&registry.undo_mark());
-        read.from = Some(Revision(undo.planned));
-        read.start = Some(HistoryPosition { revision: last, after: None });
-        read.limit = READ_MARKS;
+        let mark = KeyRange::single(&registry.undo_mark());
+        let mut pages =
+            HistoryPages::new(call, mark, last, READ_MARKS).since(Revision(undo.planned));
         let mut journal = Self::default();
         let mut bytes = 0;
-        while read.start.is_some() {
-            let page = call.history(read.clone(), Consistency::Stale).await?;
+        while let Some(page) = pages.next().await? {
             for change in page.changes {
                 let mark = change.record.as_ref().and_then(Mark::decode);
                 let Some(mark) = mark.filter(|mark| mark.undo == undo) else { continue };
@@ -81,7 +77,6 @@ impl Journal {
                 return Err(Error::new(ErrorCode::RequestTooLarge, detail));
             }
             journal.is_cut_short = page.end.is_some_and(|end| end.revision.get() > undo.planned);
-            read.start = page.next;
         }
         journal.writes.reverse();
         Ok(journal)

@@ -14,6 +14,7 @@ pub mod changes;
 mod difference;
 #[doc(hidden)]
 pub mod fuzzing;
+mod history;
 mod journal;
 mod names;
 mod object;

@@ -153,6 +153,10 @@ impl Resource {
         Self { group: group.into(), plural: plural.into() }
     }
 
+    pub(crate) fn claims() -> Self {
+        Self::new("", "persistentvolumeclaims")
+    }
+
     /// Finds a built-in resource by any name that `kubectl` accepts.
     pub fn built_in(word: &str) -> Option<Self> {
         BuiltIn::find(word).map(BuiltIn::resource)

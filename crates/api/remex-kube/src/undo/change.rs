@@ -123,6 +123,11 @@ impl Change {
         self.current.is_some() && self.earlier.as_ref().is_none_or(|earlier| earlier.is_deleting)
     }
 
+    /// Returns whether this is a deleted volume whose storage Kubernetes has probably erased.
+    pub(super) fn restores_erased_volume(&self) -> bool {
+        self.role() == Role::Volume && self.current.is_none() && self.version().is_erased_with_claim
+    }
+
     /// Returns whether the object is data that returns before its owners.
     ///
     /// The controller of an owner would at once create an empty claim or a new password in its place. But the garbage collector

@@ -38,13 +38,16 @@ impl Plan {
         let mut missing = Vec::new();
         for change in self.changes.iter().filter(|change| !change.is_replaceable).cloned() {
             let stored = reader.read(&change.id, newest).await?;
-            missing.extend(compute(move || compare(&change, stored.as_ref())).await?);
+            // A user who selects the volume itself has accepted that only its object returns.
+            let lacks_data =
+                change.restores_erased_volume() && !self.goal.is_kind_requested(&change.id);
+            missing.extend(compute(move || compare(&change, stored.as_ref(), lacks_data)).await?);
         }
         Ok(missing)
     }
 }
 
-fn compare(change: &Change, stored: Option<&Version>) -> Option<Missing> {
+fn compare(change: &Change, stored: Option<&Version>, lacks_data: bool) -> Option<Missing> {
     let missing = |reason: &str| Missing {
         id: change.id.clone(),
         reason: reason.to_owned(),
@@ -70,6 +73,7 @@ fn compare(change: &Change, stored: Option<&Version>) -> Option<Missing> {
         (false, true) => Some(missing("it is being deleted")),
         (true, false) if stored.is_automatic => None,
         (true, false) => overwritten("it exists, although the undo deletes it", ""),
+        _ if lacks_data => Some(missing("its object is back, but its data is probably erased")),
         _ if stored.has_content_of(wanted) => None,
         _ if !stored.is_readable() || !wanted.is_readable() => {
             Some(missing("its encrypted value differs"))

@@ -9,10 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, UNIX_EPOCH};
 
-use remex_model::{
-    Consistency, Error, ErrorCode, HistoryPosition, KeyRange, Moment, PastChange, ReadHistory,
-    Revision,
-};
+use remex_model::{Consistency, Error, ErrorCode, KeyRange, Moment, PastChange, Revision};
 use remex_ops::{Call, compute, history};
 
 use super::facts::{Version, sibling};
@@ -21,14 +18,22 @@ use super::read::deletions::SAME_COMMAND_MS;
 use super::read::{Reader, Source, before, unless};
 use super::{check_selection, history_range};
 use crate::changes::manager;
+use crate::history::HistoryPages;
 use crate::journal::{Journal, Mark};
 use crate::names::RECORD_PREFIX;
-use crate::{ObjectId, Part, Release};
+use crate::{ObjectId, Part, Release, Selection};
 
 /// The API server writes one object in a revision. Only commands of Remex, such as `revert`, write more.
 const OBJECTS_MAX: usize = 1000;
 /// Other deletions are searched this long before and after an entry.
 const SEARCHED_MS: u64 = 60_000;
+
+/// A revision with its time, which a history from etcd lacks.
+#[derive(Clone, Copy)]
+struct Dated {
+    revision: Revision,
+    time_ms: Option<u64>,
+}
 
 /// Gives a goal the objects and the moment of an entry. Nothing after `newest` is read, so the result stays the same.
 pub(super) async fn complete(
@@ -78,8 +83,13 @@ pub(super) async fn complete(
         let author = Author::of(old.as_ref(), new.as_ref()).await?;
         match Box::pin(find_operation(&mut reader, &release, revision)).await? {
             Operation::Known { start, end } => {
+                // With `--history-max`, Helm deletes old records before the first write that shows its command.
+                let nearby = reader.selection_of_all(release.namespace.clone());
+                Box::pin(add_series(call, &reader, goal, nearby, start)).await?;
+                goal.deleted_together
+                    .retain(|id, _| Release::of_record(id).as_ref() == Some(&release));
                 goal.selection.release = Some(release);
-                goal.to = before(start);
+                goal.to = before(start.revision);
                 goal.entry = Some(end);
                 return Ok(());
             }
@@ -90,10 +100,10 @@ pub(super) async fn complete(
             }
         }
     }
-    if new.is_none_or(|version| version.is_deleting)
-        && let Some(time_ms) = changes.first().and_then(|change| change.time_ms)
-    {
-        Box::pin(add_series(call, &reader, goal, revision, time_ms)).await?;
+    if new.is_none_or(|version| version.is_deleting) {
+        let time_ms = changes.first().and_then(|change| change.time_ms);
+        let all = reader.selection_of_all(None);
+        Box::pin(add_series(call, &reader, goal, all, Dated { revision, time_ms })).await?;
     }
     goal.selection.parts = objects.iter().map(Part::of_object).collect();
     check_selection(&goal.selection)
@@ -150,15 +160,11 @@ async fn read_changes(
     }
     let mut changes = Vec::new();
     for range in ranges {
-        let mut read = ReadHistory::default();
-        read.range = range;
-        read.from = Some(revision);
-        read.start = Some(HistoryPosition { revision, after: None });
-        read.limit = OBJECTS_MAX;
-        read.keys_only = true;
-        while read.start.is_some() && changes.len() < OBJECTS_MAX {
-            let page = call.history(read.clone(), Consistency::Stale).await?;
-            read.start = page.next;
+        let mut pages =
+            HistoryPages::new(call, range, revision, OBJECTS_MAX).since(revision).keys_only();
+        while changes.len() < OBJECTS_MAX
+            && let Some(page) = pages.next().await?
+        {
             changes.extend(page.changes);
         }
     }
@@ -176,11 +182,11 @@ async fn add_series(
     call: &Call,
     reader: &Reader<'_>,
     goal: &mut Goal,
-    revision: Revision,
-    time_ms: u64,
+    searched: Selection,
+    Dated { revision, time_ms }: Dated,
 ) -> Result<(), Error> {
-    let all = reader.selection_of_all(None);
-    let range = history_range(&all);
+    let Some(time_ms) = time_ms else { return Ok(()) };
+    let range = history_range(&searched);
     // A time before the history or in the future has no revision, and the search then goes to that end of the history.
     let first = find_revision(call, &range, time_ms.saturating_sub(SEARCHED_MS)).await?;
     let last = find_revision(call, &range, time_ms.saturating_add(SEARCHED_MS)).await?;
@@ -189,7 +195,7 @@ async fn add_series(
 
     for period in [later, earlier] {
         let mut deletions = reader
-            .deletions(std::slice::from_ref(&all), period, |role| !role.follows_service())
+            .deletions(std::slice::from_ref(&searched), period, |role| !role.follows_service())
             .await?;
         deletions.sort_by_key(|deletion| deletion.time_ms.abs_diff(time_ms));
         let mut reached_ms = 0;
@@ -252,7 +258,7 @@ impl Author {
 
 /// Whether a command of Helm was running at a revision.
 enum Operation {
-    Known { start: Revision, end: Revision },
+    Known { start: Dated, end: Revision },
     None,
     Unknown,
 }
@@ -310,12 +316,13 @@ async fn refuse_during_helm(
 }
 
 /// Returns the revision at which a record became pending. Helm writes it again for each hook.
-async fn find_start(reader: &Reader<'_>, record: &Version) -> Result<Revision, Error> {
+async fn find_start(reader: &Reader<'_>, record: &Version) -> Result<Dated, Error> {
     let mut start = record.record.mod_revision;
     while let Some(earlier) = reader.read(&record.id, before(start)).await?.filter(is_pending) {
         start = earlier.record.mod_revision;
     }
-    Ok(start)
+    let change = reader.source.last_change(&reader.registry.key(&record.id), start).await?;
+    Ok(Dated { revision: start, time_ms: change.and_then(|change| change.time_ms) })
 }
 
 /// Returns the first later change of a record after which it is not pending.

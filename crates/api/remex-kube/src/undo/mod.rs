@@ -386,9 +386,11 @@ async fn newest_revision(call: &Call, range: KeyRange) -> Result<Revision, Error
     Ok(call.list(list, Consistency::Linearizable).await?.revision)
 }
 
-/// Returns the refusal of an undo, unless there are no reasons.
-fn refuse_conflicts(reasons: &[String]) -> Result<(), Error> {
+/// Fails if one of the objects is left out because of a conflict.
+fn refuse_conflicts(objects: &[LeftOut]) -> Result<(), Error> {
     const SHOWN_MAX: usize = 5;
+    let conflicts = objects.iter().filter(|object| object.obstacle == Obstacle::Conflict);
+    let reasons = Vec::from_iter(conflicts.map(|object| object.reason.as_str()));
     if reasons.is_empty() {
         return Ok(());
     }

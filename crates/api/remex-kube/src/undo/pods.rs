@@ -172,8 +172,7 @@ impl Running {
             let all = source.decode_all(registry, range, at, |version| version).await?;
             workloads.extend(all.into_iter().filter(should_become_ready));
         }
-        let range =
-            registry.range_of(&Resource::new("", "persistentvolumeclaims"), Some(namespace));
+        let range = registry.range_of(&Resource::claims(), Some(namespace));
         let intact = source
             .decode_all(registry, range, at, |claim| {
                 claim.is_readable()

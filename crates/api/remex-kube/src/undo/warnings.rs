@@ -262,7 +262,7 @@ impl Warning {
         match change.role() {
             _ if change.is_doomed => vec![],
             Role::Namespace | Role::Definition => vec![],
-            Role::Volume if version.is_erased_with_claim && change.current.is_none() => {
+            _ if change.restores_erased_volume() => {
                 vec![Self::Volume, Self::ErasedVolume]
             }
             Role::Claim | Role::Volume => vec![Self::Volume],

@@ -188,6 +188,16 @@ impl Version {
         })
     }
 
+    /// Returns the stored value with some fields of `other`. `None` if one of them is not readable, or their encodings differ.
+    pub(in crate::undo) fn bytes_with(&self, paths: &[&[&str]], other: &Self) -> Option<Vec<u8>> {
+        let mut draft = Draft::open(self.bytes())?;
+        let other = Draft::open(other.bytes()).filter(|other| draft.has_encoding_of(other))?;
+        for path in paths {
+            draft.copy(path, &other);
+        }
+        Some(draft.to_bytes())
+    }
+
     /// Returns this object with an edited value.
     pub(in crate::undo) fn with_bytes(&self, bytes: Vec<u8>) -> Self {
         let mut record = self.record.clone();

@@ -58,6 +58,20 @@ impl Planner<'_> {
         Ok(survey)
     }
 
+    /// Returns where the owners of the deleted encrypted objects can be. `None` stands for the owners without a namespace.
+    pub(super) async fn namespaces_of_unseen_owners(
+        &mut self,
+    ) -> Result<BTreeSet<Option<String>>, Error> {
+        let mut namespaces = BTreeSet::new();
+        for sketch in &self.survey().await?.sketches {
+            let may_have_owner = !sketch.is_readable && sketch.release.is_none();
+            if may_have_owner && self.current.get(&sketch.id).await?.is_none() {
+                namespaces.extend([sketch.id.namespace.clone(), None]);
+            }
+        }
+        Ok(namespaces)
+    }
+
     /// Helm believes its records. So if the undo changes which version they show, all objects of the release must follow.
     pub(super) async fn add_releases(&mut self) -> Result<(), Error> {
         let selection = &self.goal.requested;
@@ -150,27 +164,33 @@ impl Planner<'_> {
             if is_replaceable {
                 continue;
             }
-            let alive = self
-                .current
-                .get_alive(&sketch.id)
-                .await?
-                .filter(|it| it.identity == sketch.identity);
-            let is_alive = alive.is_some();
-            let has_only_other_owners = alive.is_some_and(|it| {
-                it.has_owner() && !it.owners.iter().any(|it| owners.contains_key(&it.identity))
-            });
-            if !is_alive {
-                self.compare(&sketch.id, Some(format!("part of {owner}"))).await?;
-            } else if has_only_other_owners && !sketch.is_derived && !self.is_decided(&sketch.id) {
-                let reason = format!(
-                    "it has lost its owner {owner}, and would go with its other owners; undo it by its name"
-                );
-                self.leave_out_because(&sketch.id, reason);
+            let current = self.current.get_alive(&sketch.id).await?;
+            let alive = current.filter(|it| it.identity == sketch.identity);
+            match &alive {
+                None => self.compare(&sketch.id, Some(format!("part of {owner}"))).await?,
+                Some(alive) if alive.owners.iter().any(|it| owners.contains_key(&it.identity)) => {}
+                // Its controller adopts it again.
+                Some(_) if sketch.is_derived => {}
+                Some(orphan) => self.leave_out_orphan(orphan, owner).await?,
             }
-            if is_alive || self.changes.contains_key(&sketch.id) {
+            if alive.is_some() || self.changes.contains_key(&sketch.id) {
                 owners
                     .extend(sketch.identity.clone().map(|identity| (identity, sketch.id.clone())));
             }
+        }
+        Ok(())
+    }
+
+    /// Names a dependent that has outlived its owner. The reference would let Kubernetes delete it, so the user must ask for that.
+    async fn leave_out_orphan(&mut self, orphan: &Version, owner: &ObjectId) -> Result<(), Error> {
+        let id = &orphan.id;
+        // A StatefulSet adopts the claims of its replicas.
+        let is_free_claim = orphan.role() == Role::Claim && !orphan.has_owner();
+        let set = self.afterward(owner).await?;
+        let is_adopted = is_free_claim && set.is_some_and(|set| set.replica_of_claim(id).is_some());
+        if !is_adopted && !self.is_decided(id) {
+            let reason = format!("it has lost its owner {owner}; undo it by its name");
+            self.leave_out_because(id, reason);
         }
         Ok(())
     }

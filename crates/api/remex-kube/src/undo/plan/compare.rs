@@ -10,8 +10,7 @@ use remex_model::{Error, ErrorCode};
 use remex_ops::compute;
 use serde_json::Value;
 
-use super::{LeftOut, Obstacle, Planner, Sides};
-use crate::object::Draft;
+use super::{LeftOut, Obstacle, Planner, Sides, describe_taken_name};
 use crate::undo::facts::automatic::{self, Settings};
 use crate::undo::facts::{Role, Version};
 use crate::undo::warnings::{GUIDE, Warning};
@@ -107,7 +106,7 @@ impl Planner<'_> {
         let Some(namespace) = current.id.namespace.as_ref().map(ObjectId::namespace) else {
             return Ok(false);
         };
-        Ok(self.is_kind_requested(&namespace)
+        Ok(self.goal.is_kind_requested(&namespace)
             && !self.is_excluded(&namespace)
             && self.earlier.get(&namespace).await?.is_none())
     }
@@ -177,14 +176,7 @@ impl Planner<'_> {
             let [new, old] = [Arc::clone(newer), Arc::clone(earlier)];
             if let Some(changed) = compute(move || with_identity_of(&new, &old)).await? {
                 if !changed.has_content_of(newer) {
-                    self.add(
-                        id,
-                        None,
-                        Sides {
-                            current: Some(Arc::clone(newer)),
-                            earlier: Some(Arc::new(changed)),
-                        },
-                    );
+                    self.add(id, None, Sides::update(newer, changed));
                 }
                 return Ok(());
             }
@@ -207,7 +199,7 @@ impl Planner<'_> {
             );
             self.leave_out(LeftOut::new(id, reason, Obstacle::Replaced));
         } else {
-            let reason = format!("the name of {} has been taken by a newer object", id.describe());
+            let reason = describe_taken_name(id);
             // With `--only-deleted`, the user wants existing objects to stay.
             let is_conflict = is_named || !self.goal.options.restores_only;
             let obstacle = if is_conflict { Obstacle::Conflict } else { Obstacle::Replaced };
@@ -233,9 +225,7 @@ impl Planner<'_> {
         }
         if let Some(completed) = settings.completed {
             let reason = "Kubernetes has created it again, without your settings".to_owned();
-            let sides =
-                Sides { current: Some(Arc::clone(newer)), earlier: Some(Arc::new(completed)) };
-            self.add(&newer.id, Some(reason), sides);
+            self.add(&newer.id, Some(reason), Sides::update(newer, completed));
         }
         Ok(())
     }
@@ -253,32 +243,22 @@ impl Planner<'_> {
 
 /// Returns `current` with the earlier values of the fields that Kubernetes changes during a deletion.
 fn without_deletion(current: &Version, earlier: &Version) -> Option<Version> {
-    let mut draft = Draft::open(current.bytes())?;
-    let intact = Draft::open(earlier.bytes()).filter(|intact| draft.has_encoding_of(intact))?;
-    for name in [
-        "deletionTimestamp",
-        "deletionGracePeriodSeconds",
-        "finalizers",
-        "ownerReferences",
-        "generation",
-    ] {
-        draft.copy(&["metadata", name], &intact);
-    }
-    draft.copy(&["spec", "finalizers"], &intact);
-    draft.copy(&["status"], &intact);
-    Some(earlier.with_bytes(draft.to_bytes()))
+    const FIELDS: &[&[&str]] = &[
+        &["metadata", "deletionTimestamp"],
+        &["metadata", "deletionGracePeriodSeconds"],
+        &["metadata", "finalizers"],
+        &["metadata", "ownerReferences"],
+        &["metadata", "generation"],
+        &["spec", "finalizers"],
+        &["status"],
+    ];
+    Some(earlier.with_bytes(current.bytes_with(FIELDS, earlier)?))
 }
 
 /// Returns `earlier` as a version of the object that has its name now.
 fn with_identity_of(newer: &Version, earlier: &Version) -> Option<Version> {
-    let mut draft = Draft::open(earlier.bytes())?;
-    let identity = Draft::open(newer.bytes())?;
-    if !draft.has_encoding_of(&identity) {
-        return None;
-    }
-    draft.copy(&["metadata", "uid"], &identity);
-    draft.copy(&["metadata", "creationTimestamp"], &identity);
-    Some(earlier.with_bytes(draft.to_bytes()))
+    const FIELDS: &[&[&str]] = &[&["metadata", "uid"], &["metadata", "creationTimestamp"]];
+    Some(earlier.with_bytes(earlier.bytes_with(FIELDS, newer)?))
 }
 
 /// Returns why Kubernetes could not follow a change, for the fields that the API server lets move in only one direction.

@@ -75,8 +75,8 @@ impl Planner<'_> {
 
     /// Leaves out the Pods that would not run, and that would keep their controller from starting a working Pod.
     pub(super) async fn leave_out_pods_without_future(&mut self) -> Result<(), Error> {
-        let mut pods = Vec::from_iter(self.changes.values().cloned());
-        pods.retain(|change| change.role() == Role::Pod && change.action() == Action::Restore);
+        let pods =
+            self.rows(|change| change.role() == Role::Pod && change.action() == Action::Restore);
         for change in pods {
             let pod = change.version();
             let is_stopping = self.is_stopping(&change).await?;
@@ -120,8 +120,7 @@ impl Planner<'_> {
 
     /// A container is deleted only if the list has all its contents that Kubernetes has not made, because they disappear with it.
     pub(super) async fn keep_containers_with_contents(&mut self) -> Result<(), Error> {
-        let mut deleted = Vec::from_iter(self.changes.values().cloned());
-        deleted.retain(|change| change.role().is_container() && change.ends_object());
+        let deleted = self.rows(|change| change.role().is_container() && change.ends_object());
         for container in deleted {
             let contents = self.current.contents(&container.id).await?;
             let is_wanted = |object: &&Arc<Version>| {
@@ -150,7 +149,7 @@ impl Planner<'_> {
             }
             // Kubernetes cleans up finished Jobs and Pods all the time, so they count only for a user who wants them.
             let is_leftover =
-                change.version().outcome.is_some() && !self.is_kind_requested(&change.id);
+                change.version().outcome.is_some() && !self.goal.is_kind_requested(&change.id);
             let is_replaceable = is_leftover || self.is_replaceable(change.version()).await?;
             self.changes.insert(change.id.clone(), Change { is_replaceable, ..change });
         }

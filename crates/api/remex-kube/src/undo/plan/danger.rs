@@ -1,5 +1,6 @@
 //! Finds the rows that could destroy data by themselves. Each `find_` function returns the reason for leaving a row out.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use remex_model::Error;
@@ -30,19 +31,17 @@ impl Planner<'_> {
         change: &Change,
     ) -> Result<Option<&'static str>, Error> {
         let version = change.version();
-        if change.ends_object() && version.is_precious && !self.is_kind_requested(&change.id) {
+        if change.ends_object() && version.is_precious && !self.goal.is_kind_requested(&change.id) {
             return Ok(Some(
                 "its deletion could destroy data, and you have not selected it by its kind or name",
             ));
         }
         // Other kinds rarely own claims, so for them the word of the user suffices, as it would for `kubectl`.
         let may_own_claims = change.role().is_workload()
-            || !(self.is_kind_requested(&change.id) || change.role().follows_service());
+            || !(self.goal.is_kind_requested(&change.id) || change.role().follows_service());
         if change.ends_object() && may_own_claims {
-            let claims = self.current.registry.range_of(
-                &Resource::new("", "persistentvolumeclaims"),
-                change.id.namespace.as_deref(),
-            );
+            let namespace = change.id.namespace.as_deref();
+            let claims = self.current.registry.range_of(&Resource::claims(), namespace);
             if self.current.source.readable(claims.clone()).await? != [claims] {
                 return Ok(Some(
                     "you may not read the claims that Kubernetes might delete with it",
@@ -68,7 +67,7 @@ impl Planner<'_> {
             && let Some(wanted) = change.earlier.clone()
             && !current.is_deleting
         {
-            let is_requested = self.is_kind_requested(&change.id);
+            let is_requested = self.goal.is_kind_requested(&change.id);
             if let Some(reason) =
                 compute(move || find_loss(&current, &wanted, is_requested)).await?
             {
@@ -90,9 +89,6 @@ impl Planner<'_> {
         if has_pods && self.holds_terminating_claim(&change.id).await? {
             return Ok(Some(HOLDS_CLAIM));
         }
-        if matches!(change.role(), Role::StatefulSet | Role::Deployment) && !change.ends_object() {
-            return self.find_opposed_autoscaler(change).await;
-        }
         if change.role() != Role::Autoscaler || change.ends_object() {
             return Ok(None);
         }
@@ -104,42 +100,31 @@ impl Planner<'_> {
             let returns_too =
                 change.action() == Action::Restore && self.current.get_alive(id).await?.is_none();
             let Some(target) = self.afterward(id).await? else { continue };
-            if !returns_too
-                && loses_claims_at(target, Arc::clone(change.version()), "minReplicas").await?
-            {
+            let scaler = Arc::clone(change.version());
+            let may_lose_claims = move || loses_claims_at(&target, &scaler, "minReplicas");
+            if !returns_too && compute(may_lose_claims).await? {
                 return Ok(Some("it could scale down a StatefulSet that then deletes claims"));
             }
         }
         Ok(None)
     }
 
-    /// Finds an autoscaler that would change the replicas of a workload as soon as that is written.
-    async fn find_opposed_autoscaler(
-        &mut self,
-        change: &Change,
-    ) -> Result<Option<&'static str>, Error> {
-        let set = change.version();
-        // A Deployment that returns has no claims to lose and no replicas to change, so a whole namespace needs no search.
-        if change.role() == Role::Deployment && change.current.is_none() {
-            return Ok(None);
-        }
-        let resource = Resource::new("autoscaling", "horizontalpodautoscalers");
-        for current in self.current.all(resource, set.id.namespace.clone()).await? {
-            let Some(scaler) = self.afterward(&current.id).await? else { continue };
-            if scaler.references.iter().all(|it| it.target != set.id) {
-                continue;
-            }
-            if loses_claims_at(Arc::clone(set), Arc::clone(&scaler), "maxReplicas").await? {
-                return Ok(Some(
-                    "its autoscaler would scale it down, and it would then delete claims",
-                ));
-            }
-            let change = change.clone();
-            if compute(move || leaves_bounds(&change, &scaler)).await? {
-                return Ok(Some("its autoscaler does not allow the earlier number of replicas"));
+    /// Leaves out the workloads whose replicas an autoscaler would change as soon as they are written.
+    pub(super) async fn leave_out_opposed_by_autoscalers(&mut self) -> Result<(), Error> {
+        let workloads = self.rows(may_be_opposed);
+        for namespace in BTreeSet::from_iter(workloads.into_iter().map(|it| it.id.namespace)) {
+            let resource = Resource::new("autoscaling", "horizontalpodautoscalers");
+            for current in self.current.all(resource, namespace).await? {
+                let Some(scaler) = self.afterward(&current.id).await? else { continue };
+                let target = scaler.references.first().and_then(|it| self.changes.get(&it.target));
+                let Some(target) = target.cloned().filter(may_be_opposed) else { continue };
+                let id = target.id.clone();
+                if let Some(reason) = compute(move || find_opposition(&target, &scaler)).await? {
+                    self.leave_out_because(&id, reason);
+                }
             }
         }
-        Ok(None)
+        Ok(())
     }
 
     /// Returns whether an object uses a terminating claim that is not in the list.
@@ -217,29 +202,32 @@ impl Planner<'_> {
     }
 }
 
-/// Returns whether a row scales a workload to a size that its autoscaler takes back. An autoscaler ignores zero replicas.
-fn leaves_bounds(change: &Change, scaler: &Version) -> bool {
-    let number =
-        |version: &Version, field: &str| version.json()["spec"][field].as_u64().unwrap_or(1);
-    let wanted = number(change.version(), "replicas");
-    let is_scaled = change.current.as_ref().is_some_and(|now| number(now, "replicas") != wanted);
-    let allowed = number(scaler, "minReplicas")..=number(scaler, "maxReplicas");
-    is_scaled && wanted > 0 && !allowed.contains(&wanted)
+fn may_be_opposed(change: &Change) -> bool {
+    // A Deployment that returns has no claims to lose and no replicas to change, so a whole namespace needs no search.
+    let is_existing_deployment = change.role() == Role::Deployment && change.current.is_some();
+    (is_existing_deployment || change.role() == Role::StatefulSet) && !change.ends_object()
+}
+
+fn find_opposition(change: &Change, scaler: &Version) -> Option<&'static str> {
+    if loses_claims_at(change.version(), scaler, "maxReplicas") {
+        return Some("its autoscaler would scale it down, and it would then delete claims");
+    }
+    let wanted = replicas(change.version(), "replicas");
+    let is_scaled = change.current.as_ref().is_some_and(|now| replicas(now, "replicas") != wanted);
+    let allowed = replicas(scaler, "minReplicas")..=replicas(scaler, "maxReplicas");
+    // An autoscaler ignores a workload with zero replicas.
+    let is_opposed = is_scaled && wanted > 0 && !allowed.contains(&wanted);
+    is_opposed.then_some("its autoscaler does not allow the earlier number of replicas")
 }
 
 /// Returns whether a StatefulSet deletes claims if it shrinks to this bound of its autoscaler.
-async fn loses_claims_at(
-    set: Arc<Version>,
-    scaler: Arc<Version>,
-    bound: &'static str,
-) -> Result<bool, Error> {
-    compute(move || {
-        let spec = &set.json()["spec"];
-        let replicas = spec["replicas"].as_u64().unwrap_or(1);
-        let remaining = scaler.json()["spec"][bound].as_u64().unwrap_or(1);
-        spec[CLAIM_POLICY]["whenScaled"] == "Delete" && remaining < replicas
-    })
-    .await
+fn loses_claims_at(set: &Version, scaler: &Version, bound: &str) -> bool {
+    let shrinks = replicas(scaler, bound) < replicas(set, "replicas");
+    shrinks && set.json()["spec"][CLAIM_POLICY]["whenScaled"] == "Delete"
+}
+
+fn replicas(version: &Version, field: &str) -> u64 {
+    version.json()["spec"][field].as_u64().unwrap_or(1)
 }
 
 /// Finds what an existing object would lose with other content. `is_requested` says whether the user has written its kind.

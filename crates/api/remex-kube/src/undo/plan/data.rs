@@ -21,6 +21,7 @@ use crate::{ObjectId, Resource};
 
 impl Planner<'_> {
     pub(super) async fn protect_data(&mut self) -> Result<(), Error> {
+        self.leave_out_opposed_by_autoscalers().await?;
         for change in Vec::from_iter(self.changes.values().cloned()) {
             if let Some(reason) = self.find_danger(&change).await? {
                 self.leave_out_because(&change.id, reason);
@@ -36,21 +37,14 @@ impl Planner<'_> {
     /// Any change of a workload can replace its Pods, whose names begin with its own. They take along the claims that they own.
     async fn keep_pods_with_claims(&mut self) -> Result<(), Error> {
         let mut by_namespace = BTreeMap::<_, Vec<ObjectId>>::new();
-        for change in self.changes.values() {
-            if change.role().is_workload() && change.action() == Action::Change {
-                by_namespace
-                    .entry(change.id.namespace.clone())
-                    .or_default()
-                    .push(change.id.clone());
-            }
+        for change in self.rows(|it| it.role().is_workload() && it.action() == Action::Change) {
+            by_namespace.entry(change.id.namespace.clone()).or_default().push(change.id);
         }
         let extends = |name: &str, start: &str| {
             name.strip_prefix(start).is_some_and(|rest| rest.starts_with('-'))
         };
         for (namespace, workloads) in by_namespace {
-            for claim in
-                self.current.all(Resource::new("", "persistentvolumeclaims"), namespace).await?
-            {
+            for claim in self.current.all(Resource::claims(), namespace).await? {
                 let Some(pod) = claim.owners.iter().find(|owner| owner.kind == "Pod") else {
                     continue;
                 };
@@ -72,11 +66,8 @@ impl Planner<'_> {
 
     /// A volume with the reclaim policy `Delete` follows its claim.
     async fn add_released_volumes(&mut self) -> Result<(), Error> {
-        let deleted = self
-            .changes
-            .values()
-            .filter(|change| change.role() == Role::Claim && change.ends_object());
-        for claim in Vec::from_iter(deleted.filter_map(|change| change.current.clone())) {
+        let deleted = self.rows(|change| change.role() == Role::Claim && change.ends_object());
+        for claim in deleted.into_iter().filter_map(|change| change.current) {
             for id in claim.attachments() {
                 let Some(volume) = self.current.get(&id).await? else { continue };
                 if volume.is_erased_with_claim || !volume.is_readable() {
@@ -93,8 +84,7 @@ impl Planner<'_> {
         let Some(replicas) = compute(move || Replicas::if_claims_follow(&change)).await? else {
             return Ok(());
         };
-        let claims = Resource::new("", "persistentvolumeclaims");
-        for claim in self.current.all(claims, set.id.namespace.clone()).await? {
+        for claim in self.current.all(Resource::claims(), set.id.namespace.clone()).await? {
             let Some(number) =
                 set.replica_of_claim(&claim.id).filter(|it| !replicas.afterward.contains(it))
             else {
@@ -167,11 +157,9 @@ impl Planner<'_> {
         encrypted.retain(|it| {
             !it.is_readable && it.release.is_none() && !self.changes.contains_key(&it.id)
         });
-        let deleted = self
-            .changes
-            .values()
-            .filter(|change| change.version().may_own_secrets() && change.ends_object());
-        for owner in Vec::from_iter(deleted.filter_map(|change| change.current.clone())) {
+        let deleted =
+            self.rows(|change| change.version().may_own_secrets() && change.ends_object());
+        for owner in deleted.into_iter().filter_map(|change| change.current) {
             let mut newer = encrypted.iter().filter(|it| it.created > owner.record.create_revision);
             if let Some(object) = newer
                 .find(|it| owner.id.namespace.is_none() || it.id.namespace == owner.id.namespace)
@@ -207,7 +195,7 @@ impl Planner<'_> {
                 if !self.changes.get(used).is_some_and(Change::ends_object) {
                     continue;
                 }
-                if self.is_kind_requested(used) || self.goal.reversed.contains_key(used) {
+                if self.goal.is_kind_requested(used) || self.goal.reversed.contains_key(used) {
                     self.warnings.add(Warning::UsesDeleted(used.to_string()), &user.id);
                 } else {
                     self.leave_out_because(
@@ -225,7 +213,7 @@ impl Planner<'_> {
     /// Lists the deletion of an object that Kubernetes would delete because of the row `cause`, or leaves that row out.
     async fn add_consequence(&mut self, cause: &ObjectId, id: &ObjectId) -> Result<(), Error> {
         let Some(current) = self.current.get_alive(id).await? else { return Ok(()) };
-        let is_protected = current.is_precious && !self.is_kind_requested(id);
+        let is_protected = current.is_precious && !self.goal.is_kind_requested(id);
         // What a person has added since an undo is no part of its way back.
         let is_new_work = !self.goal.reversed.is_empty()
             && !current.role().holds_data()
@@ -239,11 +227,7 @@ impl Planner<'_> {
                 ),
             );
         } else if !self.changes.get(id).is_some_and(Change::ends_object) {
-            self.add(
-                id,
-                Some(format!("part of {cause}")),
-                Sides { current: Some(current), earlier: None },
-            );
+            self.add(id, Some(format!("part of {cause}")), Sides::deletion(current));
         }
         Ok(())
     }

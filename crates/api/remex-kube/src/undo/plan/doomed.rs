@@ -19,11 +19,8 @@ impl Planner<'_> {
         if self.goal.options.is_for_kubectl {
             return Ok(());
         }
-        let revived = self
-            .changes
-            .values()
-            .filter(|change| change.role().is_container() && change.cancels_deletion());
-        for container in Vec::from_iter(revived.map(|change| change.id.clone())) {
+        let revived = self.rows(|change| change.role().is_container() && change.cancels_deletion());
+        for container in revived.into_iter().map(|change| change.id) {
             let Some(contents) =
                 unless(ErrorCode::Denied, self.current.contents(&container).await)?
             else {

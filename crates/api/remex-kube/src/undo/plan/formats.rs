@@ -49,8 +49,7 @@ pub(super) struct Formats {
 
 impl Planner<'_> {
     pub(super) async fn leave_out_unreadable(&mut self) -> Result<(), Error> {
-        let mut written = Vec::from_iter(self.changes.values().cloned());
-        written.retain(|change| change.action() != Action::Delete);
+        let written = self.rows(|change| change.action() != Action::Delete);
         for change in written {
             let mut obstacle = self.check_encoding(&change).await?;
             if obstacle.is_none() {
@@ -151,11 +150,10 @@ impl Planner<'_> {
             return Ok(false);
         };
         let Some(deleted) = deletion.previous else { return Ok(false) };
-        let stored = vec![Stored { id: change.id.clone(), record: deleted }];
-        let deleted = Stored::decode_page(stored, deletion.revision).await?;
+        let stored = Stored { id: change.id.clone(), record: deleted };
+        let last = stored.decode(deletion.revision).await?;
         // The API servers had the encoding of the last stored version, which is evidence only if the undo writes the same one.
-        Ok(last_start < deletion.revision
-            && deleted.iter().all(|last| last.encoding == change.version().encoding))
+        Ok(last_start < deletion.revision && last.encoding == change.version().encoding)
     }
 
     /// Kubernetes removes alpha and beta versions, but never a stable one.
@@ -288,8 +286,7 @@ impl Planner<'_> {
             while let Some(page) = pages.next().await? {
                 // One at a time, because decoding takes longer than reading.
                 for stored in page {
-                    let decoded = Stored::decode_page(vec![stored], reader.at).await?;
-                    if decoded.iter().any(|object| format.is_that_of(object)) {
+                    if format.is_that_of(&stored.decode(reader.at).await?) {
                         return Ok(Evidence::InUse);
                     }
                     evidence = Evidence::Replaced;

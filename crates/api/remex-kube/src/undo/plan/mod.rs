@@ -78,6 +78,11 @@ impl Goal {
             options,
         }
     }
+
+    /// Returns whether the user's own words have the kind of an object. Neither `all` nor the revision of an entry counts.
+    pub(super) fn is_kind_requested(&self, id: &ObjectId) -> bool {
+        self.requested.parts.iter().any(|part| !part.is_implied && part.contains(id))
+    }
 }
 
 /// An object that differs from its earlier state, and that the undo does not write.
@@ -119,6 +124,16 @@ pub(super) struct Planned {
 struct Sides {
     current: Option<Arc<Version>>,
     earlier: Option<Arc<Version>>,
+}
+
+impl Sides {
+    fn update(current: &Arc<Version>, wanted: impl Into<Arc<Version>>) -> Self {
+        Self { current: Some(Arc::clone(current)), earlier: Some(wanted.into()) }
+    }
+
+    fn deletion(current: Arc<Version>) -> Self {
+        Self { current: Some(current), earlier: None }
+    }
 }
 
 pub(super) struct Planner<'a> {
@@ -187,7 +202,7 @@ impl<'a> Planner<'a> {
         Box::pin(self.protect_data()).await?;
         self.keep_containers_with_contents().await?;
         self.leave_out_dropped_versions().await?;
-        self.leave_out_orphans(changes).await?;
+        self.leave_out_with_lost_needs(changes).await?;
         let detail = match (self.left_out.values().flatten().next(), self.open.first()) {
             (Some(object), _) => format!(
                 "since the preview, {} can no longer be undone, because {}",
@@ -237,8 +252,7 @@ impl<'a> Planner<'a> {
     fn finish(mut self) -> Result<Planned, Error> {
         let left_out = Vec::from_iter(self.left_out.into_values().flatten());
         if !self.goal.options.skips_conflicts {
-            let conflicts = left_out.iter().filter(|object| object.obstacle == Obstacle::Conflict);
-            refuse_conflicts(&Vec::from_iter(conflicts.map(|object| object.reason.clone())))?;
+            refuse_conflicts(&left_out)?;
         }
         for object in &left_out {
             self.warnings.add(Warning::LeftOut(object.reason.clone()), &object.id);
@@ -303,18 +317,15 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Returns whether the user's own words have the kind of an object. Neither `all` nor the revision of an entry counts.
-    fn is_kind_requested(&self, id: &ObjectId) -> bool {
-        self.goal.requested.parts.iter().any(|part| !part.is_implied && part.contains(id))
-    }
-
     /// Returns whether the user's options admit a version, or select its namespace or definition by their kind.
     fn is_requested(&self, version: &Version) -> bool {
         let requested = &self.goal.requested;
         let is_direct = requested.contains(&version.id)
             && requested.matches_facts(&version.labels, version.release.as_ref());
         is_direct
-            || containers(&version.id).iter().any(|container| self.is_kind_requested(container))
+            || containers(&version.id)
+                .iter()
+                .any(|container| self.goal.is_kind_requested(container))
     }
 
     /// Returns whether the user has written the kind of an object, or the revision of its entry. `all` does not count.
@@ -332,9 +343,18 @@ impl<'a> Planner<'a> {
         self.changes.get(id).is_some_and(|change| change.action() != Action::Change)
     }
 
+    /// Returns copies of some rows, so that the caller can alter the list while it goes through them.
+    fn rows(&self, is_wanted: impl Fn(&Change) -> bool) -> Vec<Change> {
+        self.changes.values().filter(|change| is_wanted(change)).cloned().collect()
+    }
+
     /// Returns the versions that the plan restores.
     fn restored(&self) -> Vec<Arc<Version>> {
         let restores = self.changes.values().filter(|change| change.action() == Action::Restore);
         restores.map(|change| Arc::clone(change.version())).collect()
     }
+}
+
+fn describe_taken_name(id: &ObjectId) -> String {
+    format!("the name of {} has been taken by a newer object", id.describe())
 }

@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use remex_model::{Error, ErrorCode};
 
-use super::{LeftOut, Obstacle, Planner, Sides};
+use super::{LeftOut, Obstacle, Planner, Sides, describe_taken_name};
 use crate::ObjectId;
 use crate::undo::Change;
 use crate::undo::facts::{Role, Version, containers};
@@ -91,7 +91,7 @@ impl Planner<'_> {
     }
 
     /// Leaves out the rows of a finished list whose owner or container has existed at the earlier moment, but is gone now.
-    pub(super) async fn leave_out_orphans(&mut self, list: &[Change]) -> Result<(), Error> {
+    pub(super) async fn leave_out_with_lost_needs(&mut self, list: &[Change]) -> Result<(), Error> {
         let listed = BTreeSet::from_iter(list.iter().map(|change| &change.id));
         let rows = list.iter().filter(|change| !change.is_replaceable && !change.is_doomed);
         for version in rows.filter_map(|change| change.earlier.as_ref()) {
@@ -238,11 +238,7 @@ impl Planner<'_> {
                     if is_replaceable || self.is_excluded(&owner.id) {
                         self.leave_out_without(version, &owner.id);
                     } else {
-                        let name = owner.id.describe();
-                        self.leave_out_conflict(
-                            id,
-                            format!("the name of {name} has been taken by a newer object"),
-                        );
+                        self.leave_out_conflict(id, describe_taken_name(&owner.id));
                     }
                 }
             }
@@ -330,8 +326,7 @@ impl Planner<'_> {
         }
         self.warnings.add(Warning::Lacks(format!("the earlier data of {}", claim.id)), &user.id);
         if !self.is_excluded(&claim.id) {
-            let reason =
-                format!("the name of {} has been taken by a newer object", claim.id.describe());
+            let reason = describe_taken_name(&claim.id);
             // If the undo writes the workload, the user must decide whether it may start without its data.
             let obstacle = if self.changes.contains_key(&user.id) {
                 Obstacle::Conflict
@@ -358,7 +353,7 @@ impl Planner<'_> {
                 _ => earlier.is_none(),
             };
             if is_released && !kept.contains(&id) && !self.is_decided(&id) {
-                let sides = Sides { current: Some(current), earlier: None };
+                let sides = Sides::deletion(current);
                 self.add(&id, Some(format!("part of {}", service.id)), sides);
             }
         }

@@ -60,15 +60,7 @@ impl Planner<'_> {
         if resources.is_empty() {
             return Ok(());
         }
-        let mut namespaces = BTreeSet::new();
-        for sketch in &self.survey().await?.sketches {
-            if !sketch.is_readable
-                && sketch.release.is_none()
-                && self.current.get_alive(&sketch.id).await?.is_none()
-            {
-                namespaces.insert(sketch.id.namespace.clone());
-            }
-        }
+        let namespaces = self.namespaces_of_unseen_owners().await?;
         for resource in resources.iter().filter(|it| namespaces.contains(&it.id.namespace)) {
             self.warnings.add(Warning::OperatorMayReplaceSecret, &resource.id);
         }
@@ -134,11 +126,8 @@ impl Planner<'_> {
     async fn name_deleted_neighbors(&mut self, selected: &Selected) -> Result<(), Error> {
         let mut restored = self.returned(selected.objects.keys()).await?;
         // An operator may have deleted objects because of the change of its resource.
-        let of_operators = self
-            .changes
-            .values()
-            .filter(|change| change.id.resource.is_custom() && change.current.is_some());
-        restored.extend(of_operators.filter_map(|change| change.earlier.clone()));
+        let of_operators = self.rows(|it| it.id.resource.is_custom() && it.current.is_some());
+        restored.extend(of_operators.into_iter().filter_map(|change| change.earlier));
         let Some(first) = restored.first() else { return Ok(()) };
         let survey = self.survey().await?;
         if !survey.denied.is_empty() {
@@ -226,10 +215,18 @@ impl Planner<'_> {
         let mut vanished = Vec::from_iter(deletions.into_iter().map(|deletion| deletion.last));
         vanished.retain(|last| last.at >= self.earlier.at);
         for last in &vanished {
-            if last.record.create_revision > self.earlier.at
-                && !self.is_decided(&last.id)
-                && self.is_requested(last)
-            {
+            let is_newer = last.record.create_revision > self.earlier.at;
+            if !is_newer || self.is_decided(&last.id) || !self.is_requested(last) {
+                continue;
+            }
+            // The application may already depend on its data, so only the user can decide to go on without it.
+            if last.role().holds_data() {
+                let reason = format!(
+                    "it was created after that moment, and last existed at revision {}",
+                    last.at
+                );
+                self.leave_out_because(&last.id, reason);
+            } else {
                 self.warnings.add(Warning::CreatedLater, &last.id);
             }
         }

@@ -54,7 +54,15 @@ impl Planner<'_> {
             (Some(before), None) => Ok(revert_deletion(current, before)),
             (None, Some(after)) => self.revert_creation(current, after).await,
             (Some(before), Some(after)) if before.has_content_of(&after) => Ok(None),
-            (Some(before), Some(after)) => self.revert_change(current, before, after, entry).await,
+            (Some(before), Some(after)) => {
+                match self.revert_change(current, before, after, entry).await? {
+                    Ok(sides) => Ok(Some(sides)),
+                    Err(conflict) => {
+                        self.leave_out_conflict(id, conflict);
+                        Ok(None)
+                    }
+                }
+            }
         }
     }
 
@@ -95,7 +103,7 @@ impl Planner<'_> {
             }
             self.warnings.add(Warning::ChangedSince, id);
         }
-        Ok(Some(Sides { current: Some(current), earlier: None }))
+        Ok(Some(Sides::deletion(current)))
     }
 
     /// Returns whether `kubectl` has changed an object between the earlier moment and the revision `last`.
@@ -115,49 +123,34 @@ impl Planner<'_> {
         Ok(false)
     }
 
-    /// Takes back the fields that the entry has changed. It is a conflict if one of them has changed again, or the object is deleted.
+    /// Takes back the fields that the entry has changed. The inner error is a conflict, such as a field that has changed again.
     async fn revert_change(
         &mut self,
         current: Option<Arc<Version>>,
         before: Arc<Version>,
         after: Version,
         entry: Revision,
-    ) -> Result<Option<Sides>, Error> {
+    ) -> Result<Result<Sides, String>, Error> {
         let id = before.id.clone();
-        let Some(current) =
-            current.filter(|current| current.is_same_object(&after) && !current.is_deleting)
+        let name = id.describe();
+        let Some(current) = current.filter(|it| it.is_same_object(&after) && !it.is_deleting)
         else {
-            self.leave_out_conflict(
-                &id,
-                format!("{} was deleted after revision {entry}", id.describe()),
-            );
-            return Ok(None);
+            return Ok(Err(format!("{name} was deleted after revision {entry}")));
         };
         let is_of_helm = self.goal.selection.release.is_some();
         if is_of_helm && self.has_write_of_kubectl(&id, entry).await? {
-            self.leave_out_conflict(
-                &id,
-                format!("kubectl has changed {} during the Helm command", id.describe()),
-            );
-            return Ok(None);
+            return Ok(Err(format!("kubectl has changed {name} during the Helm command")));
         }
         if !current.has_content_of(&after) && !current.has_content_of(&before) {
             self.warnings.add(Warning::Merged, &id);
         }
         let newest = Arc::clone(&current);
-        match compute(move || revert_fields(&newest, &after, before)).await? {
-            Ok(reverted) => Ok(Some(Sides { current: Some(current), earlier: Some(reverted) })),
+        Ok(match compute(move || revert_fields(&newest, &after, before)).await? {
+            Ok(reverted) => Ok(Sides::update(&current, reverted)),
             Err(field) => {
-                self.leave_out_conflict(
-                    &id,
-                    format!(
-                        "{field} of {} was changed again after revision {entry}",
-                        id.describe()
-                    ),
-                );
-                Ok(None)
+                Err(format!("{field} of {name} was changed again after revision {entry}"))
             }
-        }
+        })
     }
 }
 

@@ -201,7 +201,8 @@ impl Planner<'_> {
     async fn find_contents(&mut self, container: &ObjectId) -> Result<Vec<Arc<Version>>, Error> {
         let earlier = self.earlier.get(container).await?;
         // Such a container is not deleted, so its contents stay too.
-        if earlier.is_none() && (!self.is_kind_requested(container) || self.is_excluded(container))
+        if earlier.is_none()
+            && (!self.goal.is_kind_requested(container) || self.is_excluded(container))
         {
             return Ok(Vec::new());
         }

@@ -22,8 +22,7 @@ const VERSIONS_MAX: usize = 64;
 
 impl Planner<'_> {
     pub(super) async fn update_statuses(&mut self) -> Result<(), Error> {
-        let mut restores = Vec::from_iter(self.changes.values().cloned());
-        restores.retain(|change| change.action() == Action::Restore);
+        let restores = self.rows(|change| change.action() == Action::Restore);
         // The Jobs that get their last status instead of that of the earlier moment.
         let mut advanced_jobs = BTreeSet::new();
         for change in restores {

@@ -24,8 +24,7 @@ impl Planner<'_> {
     /// `vanished` are further deleted objects, which show who has been an owner.
     pub(super) async fn assign_uids(&mut self, vanished: &[Version]) -> Result<(), Error> {
         let renewed = self.choose_renewed(vanished).await?;
-        let mut written = Vec::from_iter(self.changes.values().cloned());
-        written.retain(|change| change.action() != Action::Delete);
+        let written = self.rows(|change| change.action() != Action::Delete);
         let by_identity = BTreeMap::from_iter(
             written.iter().filter_map(|it| Some((it.version().identity.as_ref()?, it))),
         );
@@ -96,14 +95,7 @@ impl Planner<'_> {
             owners.extend(version.owners.iter().map(|owner| owner.identity.clone()));
         }
         // The references in an encrypted object cannot be rewritten, so all its possible owners must keep their UIDs.
-        let mut with_encrypted = BTreeSet::new();
-        for sketch in
-            survey.sketches.iter().filter(|sketch| !sketch.is_readable && sketch.release.is_none())
-        {
-            if self.current.get(&sketch.id).await?.is_none() {
-                with_encrypted.extend([sketch.id.namespace.clone(), None]);
-            }
-        }
+        let with_encrypted = self.namespaces_of_unseen_owners().await?;
         for change in self.changes.values().filter(|change| change.current.is_none()) {
             let version = change.version();
             let Some(identity) = version.identity.clone().filter(|it| owners.contains(it)) else {

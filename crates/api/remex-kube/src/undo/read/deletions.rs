@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use remex_model::{
-    Consistency, Error, ErrorCode, HistoryPosition, PastChange, ReadHistory, Revision,
-};
+use remex_model::{Error, ErrorCode, PastChange, Revision};
 
 use super::{Budget, Reader, Source, before, unless};
+use crate::history::HistoryPages;
 use crate::undo::facts::{Role, Version};
 use crate::{ObjectId, Selection};
 
@@ -78,15 +77,9 @@ impl Reader<'_> {
         let mut seen = BTreeSet::new();
         let mut deletions = Vec::new();
         for range in ranges {
-            let mut read = ReadHistory::default();
-            read.range = range;
-            read.from = Some(first);
-            read.start = Some(HistoryPosition { revision: last, after: None });
-            read.limit = READ_CHANGES;
-            read.keys_only = true;
-            while read.start.is_some() {
-                let page = call.history(read.clone(), Consistency::Stale).await?;
-                read.start = page.next;
+            let mut pages =
+                HistoryPages::new(call, range, last, READ_CHANGES).since(first).keys_only();
+            while let Some(page) = pages.next().await? {
                 // Only the newest change of a key counts, which comes first.
                 for change in page.changes.iter().filter(|change| seen.insert(change.key.clone())) {
                     budget.count_bytes(size_of::<PastChange>() + change.key.as_bytes().len())?;

@@ -163,7 +163,7 @@ impl<'a> Reader<'a> {
     ) -> Result<Vec<ObjectId>, Error> {
         let needed = version.references.iter().filter(|reference| reference.is_needed);
         let mut used = Vec::from_iter(needed.map(|reference| reference.target.clone()));
-        let claims = Resource::new("", "persistentvolumeclaims");
+        let claims = Resource::claims();
         let namespace = version.id.namespace.clone();
         // The claims of replicas that were scaled away still have data, so the number of replicas does not matter.
         for prefix in &version.claim_prefixes {
@@ -396,7 +396,7 @@ impl<'a> Reader<'a> {
             return Ok(None);
         };
         let stored = Stored { id: id.clone(), record };
-        Ok(Stored::decode_page(vec![stored], at).await?.pop())
+        stored.decode(at).await.map(Some)
     }
 }
 

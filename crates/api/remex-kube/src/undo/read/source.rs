@@ -4,12 +4,13 @@ use std::collections::VecDeque;
 
 use remex_model::auth::Verb;
 use remex_model::{
-    Consistency, Error, ErrorCode, Get, HistoryPosition, Item, Key, KeyRange, List, ListResponse,
-    PastChange, ReadHistory, ReadOptions, Record, Revision,
+    Consistency, Error, ErrorCode, Get, Item, Key, KeyRange, List, ListResponse, PastChange,
+    ReadOptions, Record, Revision,
 };
 use remex_ops::{Call, compute};
 
 use super::{Budget, unless};
+use crate::history::HistoryPages;
 use crate::undo::facts::Version;
 use crate::{ObjectId, Registry, Resource, Selection};
 
@@ -137,17 +138,11 @@ impl<'a> Source<'a> {
         at: Revision,
     ) -> Result<Option<PastChange>, Error> {
         let Self::Store(call) = self else { return Ok(None) };
-        let mut read = ReadHistory::default();
-        read.range = KeyRange::single(key);
-        read.limit = 1;
-        read.start = Some(HistoryPosition { revision: at, after: None });
-        // A page can be empty and still have a successor.
-        while read.start.is_some() {
-            let mut page = call.history(read.clone(), Consistency::Stale).await?;
+        let mut pages = HistoryPages::new(call, KeyRange::single(key), at, 1);
+        while let Some(mut page) = pages.next().await? {
             if let Some(change) = page.changes.pop() {
                 return Ok(Some(change));
             }
-            read.start = page.next;
         }
         Ok(None)
     }
@@ -165,6 +160,11 @@ impl Stored {
             page.push(stored);
         }
         page
+    }
+
+    /// Decodes the object on a thread that may block.
+    pub(in crate::undo) async fn decode(self, at: Revision) -> Result<Version, Error> {
+        compute(move || Version::decode(self.id, self.record, at)).await
     }
 
     /// Decodes objects on a thread that may block.

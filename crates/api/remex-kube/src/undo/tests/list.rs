@@ -281,7 +281,7 @@ async fn changes_between_the_moment_and_the_deletion_are_named() {
     let plan = only_deleted(undo("", to)).plan(&store.call).await.unwrap();
     for text in [
         "secret/db in shop: was changed",
-        "data-db-0 in shop: was created after",
+        "data-db-0 in shop: left out, because it was created after",
         "revoked in shop: was deleted before",
     ] {
         assert!(warns(&plan, text), "{text}: {:?}", plan.warnings);

@@ -1,6 +1,7 @@
 //! The rules of an undo on a real node. The judges `kubernetes-undo` and `kubelet-undo` test them against Kubernetes.
 
 mod harm;
+mod incomplete;
 mod list;
 mod selection;
 mod side_effects;

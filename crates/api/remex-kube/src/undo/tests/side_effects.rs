@@ -5,12 +5,12 @@ use super::list::kinds;
 use super::selection::{RECORD, entry, entry_of, of_release};
 use super::*;
 
-const VOLUME: &str = "persistentvolumes/disk";
-const WIDGET: &str = "example.com/widgets/shop/a";
-const SECRET: &str = "secrets/shop/a";
-const ENCRYPTED: &[u8] = b"k8s:enc:aescbc:v1:one:x";
+pub(super) const VOLUME: &str = "persistentvolumes/disk";
+pub(super) const WIDGET: &str = "example.com/widgets/shop/a";
+pub(super) const SECRET: &str = "secrets/shop/a";
+pub(super) const ENCRYPTED: &[u8] = b"k8s:enc:aescbc:v1:one:x";
 
-fn volume(policy: &str, claim_uid: &str) -> Value {
+pub(super) fn volume(policy: &str, claim_uid: &str) -> Value {
     let claim = json!({"namespace": "shop", "name": "data-db-0", "uid": claim_uid});
     object("disk", json!({"persistentVolumeReclaimPolicy": policy, "claimRef": claim}))
 }

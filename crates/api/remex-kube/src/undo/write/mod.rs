@@ -19,7 +19,7 @@ pub(super) use self::store::can_keep_journal;
 use self::store::{Replacement, Store};
 pub(super) use self::value::as_update_of;
 use super::facts::{Role, Version};
-use super::read::Reader;
+use super::read::{Reader, Stored};
 use super::warnings::{Warning, Warnings};
 use super::{Change, LeftOut, Obstacle, Plan, addresses, refuse_conflicts};
 use crate::ObjectId;
@@ -180,23 +180,15 @@ impl<'a> Writer<'a> {
             if let Some(record) = reader.source.get(&key, reader.at).await?
                 && let Some(bytes) = addresses::update_bitmap(&record.value.bytes, &change)
             {
-                bitmaps.push((key, record, Value::raw(bytes)));
+                let old = Some(record.mod_revision);
+                bitmaps.push(Replacement { key, old, new: Some(Value::raw(bytes)) });
             }
         }
         let key = change.key.clone();
-        let current = change.current.clone();
+        let old = change.current.as_ref().map(|version| version.record.mod_revision);
         let now_ms = self.store.call.service().log_time().to_stored_ms();
         let new = compute(move || value::of_change(&change, now_ms)).await??;
-        let mut replacements =
-            vec![Replacement { key, old: current.as_ref().map(|version| &version.record), new }];
-        for (key, record, value) in &bitmaps {
-            replacements.push(Replacement {
-                key: key.clone(),
-                old: Some(record),
-                new: Some(value.clone()),
-            });
-        }
-        self.store.replace(replacements).await
+        self.store.replace(Replacement { key, old, new }, bitmaps).await
     }
 
     /// Restores each stopping Pod as soon as its kubelet has removed it.
@@ -246,12 +238,9 @@ impl<'a> Writer<'a> {
             let Some(value) = compute(move || value::with_owners(&current, &earlier)).await? else {
                 return Ok(());
             };
-            let replacement = Replacement {
-                key: change.key.clone(),
-                old: Some(&newest.record),
-                new: Some(value),
-            };
-            if self.store.replace(vec![replacement]).await? {
+            let old = Some(newest.record.mod_revision);
+            let object = Replacement { key: change.key.clone(), old, new: Some(value) };
+            if self.store.replace(object, Vec::new()).await? {
                 return Ok(());
             }
         }
@@ -292,9 +281,7 @@ impl<'a> Writer<'a> {
         }
         let conflicts = addresses::conflicts(&mut reader, &open).await?;
         if !skips_conflicts {
-            refuse_conflicts(&Vec::from_iter(
-                conflicts.iter().map(|object| object.reason.clone()),
-            ))?;
+            refuse_conflicts(&conflicts)?;
         }
         self.skipped.extend(conflicts.into_iter().map(|object| (object.id, object.reason)));
         open.retain(|change| !self.skipped.contains_key(&change.id));
@@ -313,9 +300,8 @@ async fn read_again(reader: &Reader<'_>, change: &Change) -> Result<Option<Arc<V
     {
         return Ok(Some(Arc::clone(shown)));
     }
-    let id = change.id.clone();
-    let at = reader.at;
-    compute(move || Some(Arc::new(Version::decode(id, record, at)))).await
+    let stored = Stored { id: change.id.clone(), record };
+    Ok(Some(Arc::new(stored.decode(reader.at).await?)))
 }
 
 /// Returns why an open change must not be written after all.

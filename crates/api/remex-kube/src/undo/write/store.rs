@@ -7,8 +7,8 @@
 
 use remex_model::auth::Verb;
 use remex_model::{
-    Command, Condition, Consistency, Error, ErrorCode, Key, KeyRange, Outcome, Predicate, Record,
-    Revision, Value, Write,
+    Command, Condition, Consistency, Error, ErrorCode, Key, KeyRange, Outcome, Predicate, Revision,
+    Value, Write,
 };
 use remex_ops::Call;
 
@@ -34,10 +34,10 @@ pub(super) struct Store<'a> {
 }
 
 /// The replacement of one key.
-pub(super) struct Replacement<'a> {
+pub(super) struct Replacement {
     pub(super) key: Key,
-    /// The write takes place only if the key still has this record. For `None`, the key must be absent.
-    pub(super) old: Option<&'a Record>,
+    /// The write takes place only if the key still has this `mod_revision`. For `None`, the key must be absent.
+    pub(super) old: Option<Revision>,
     /// `None` deletes the key.
     pub(super) new: Option<Value>,
 }
@@ -80,19 +80,20 @@ impl<'a> Store<'a> {
         Reader::new(Source::Store(&self.call), self.registry, self.revision)
     }
 
-    /// Replaces keys in one revision, of which the first is the object. Returns false if one of them has changed since it was read.
+    /// Replaces an object and its bitmaps in one revision. Returns false if one of them has changed since it was read.
     pub(super) async fn replace(
         &mut self,
-        replacements: Vec<Replacement<'_>>,
+        object: Replacement,
+        bitmaps: Vec<Replacement>,
     ) -> Result<bool, Error> {
         let mut command = Command::default();
-        if let (Some(undo), Some(object)) = (self.undo, replacements.first()) {
+        if let Some(undo) = self.undo {
             let mark = Mark { undo, key: object.key.as_text().unwrap_or_default().to_owned() };
             let value = Value::json(serde_json::json!(mark).to_string());
             command.writes.push(Write::Put { key: self.registry.undo_mark(), value, lease: 0 });
         }
-        for Replacement { key, old, new } in replacements {
-            let test = old.map_or(Predicate::Absent, |old| Predicate::Revision(old.mod_revision));
+        for Replacement { key, old, new } in [object].into_iter().chain(bitmaps) {
+            let test = old.map_or(Predicate::Absent, Predicate::Revision);
             command.conditions.push(Condition { key: key.clone(), test });
             command.writes.push(match new {
                 // The lease 0 means that the key does not expire.

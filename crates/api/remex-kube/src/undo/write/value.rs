@@ -102,11 +102,6 @@ fn without_owners(stored: &[u8]) -> Option<Vec<u8>> {
 
 /// Returns `current` with the owners of `earlier`. `None` if one of them is not readable, or if their encodings differ.
 pub(super) fn with_owners(current: &Version, earlier: &Version) -> Option<Value> {
-    let mut draft = Draft::open(current.bytes())?;
-    let earlier = Draft::open(earlier.bytes())?;
-    if !draft.has_encoding_of(&earlier) {
-        return None;
-    }
-    draft.copy(OWNERS, &earlier);
-    Some(Value { bytes: draft.to_bytes().into(), ..current.record.value.clone() })
+    let bytes = current.bytes_with(&[OWNERS], earlier)?;
+    Some(Value { bytes: bytes.into(), ..current.record.value.clone() })
 }

@@ -27,7 +27,7 @@ use std::sync::Arc;
 use remex_model::{Error, ErrorCode, Revision};
 
 use self::formats::Formats;
-use super::facts::{Role, Version, containers};
+use super::facts::{Role, Version};
 use super::read::Reader;
 use super::read::survey::Survey;
 use super::warnings::{Warning, Warnings};
@@ -317,15 +317,11 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Returns whether the user's options admit a version, or select its namespace or definition by their kind.
+    /// Returns whether the user's options admit a version.
     fn is_requested(&self, version: &Version) -> bool {
         let requested = &self.goal.requested;
-        let is_direct = requested.contains(&version.id)
-            && requested.matches_facts(&version.labels, version.release.as_ref());
-        is_direct
-            || containers(&version.id)
-                .iter()
-                .any(|container| self.goal.is_kind_requested(container))
+        requested.contains(&version.id)
+            && requested.matches_facts(&version.labels, version.release.as_ref())
     }
 
     /// Returns whether the user has written the kind of an object, or the revision of its entry. `all` does not count.

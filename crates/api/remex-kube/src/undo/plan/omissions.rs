@@ -216,7 +216,10 @@ impl Planner<'_> {
         vanished.retain(|last| last.at >= self.earlier.at);
         for last in &vanished {
             let is_newer = last.record.create_revision > self.earlier.at;
-            if !is_newer || self.is_decided(&last.id) || !self.is_requested(last) {
+            if !is_newer || self.is_decided(&last.id) {
+                continue;
+            }
+            if !self.is_requested(last) && !self.is_in_requested_container(&last.id, false).await? {
                 continue;
             }
             // The application may already depend on its data, so only the user can decide to go on without it.

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use remex_model::{Error, ErrorCode};
 
 use super::Planner;
-use crate::undo::facts::{Role, Version};
+use crate::undo::facts::{Role, Version, containers};
 use crate::undo::read::Source;
 use crate::undo::warnings::Warning;
 use crate::{ObjectId, Release, Resource};
@@ -45,19 +45,19 @@ impl Planner<'_> {
     async fn restrict(&mut self, selected: &mut Selected) -> Result<(), Error> {
         let mut first_removed = None;
         for id in Vec::from_iter(selected.objects.keys().cloned()) {
-            // The contents of a chart's namespace or definition have no annotations of Helm, but disappear with it.
-            let is_in_release = self.goal.requested.release.is_some()
-                && self.goal.requested.labels.is_empty()
-                && selected.objects[&id].is_some();
-            if self.is_excluded(&id) || is_in_release {
+            let is_content = selected.objects[&id].is_some();
+            if self.is_excluded(&id) || self.is_in_requested_container(&id, is_content).await? {
                 continue;
             }
-            let sides = self.read(&id).await?;
-            let versions = Vec::from_iter(sides.earlier.into_iter().chain(sides.current));
-            if !versions.is_empty() && !versions.iter().any(|version| self.is_requested(version)) {
-                selected.objects.remove(&id);
-                first_removed.get_or_insert(id);
+            let versions = self.versions(&id).await?;
+            if versions.is_empty() || versions.iter().any(|version| self.is_requested(version)) {
+                continue;
             }
+            if versions.iter().any(|it| !it.is_readable() && it.release.is_none()) {
+                selected.unknown.insert(id.clone());
+            }
+            selected.objects.remove(&id);
+            first_removed.get_or_insert(id);
         }
         selected.unknown.retain(|id| self.goal.requested.contains(id));
         if !selected.objects.is_empty() {
@@ -72,6 +72,36 @@ impl Planner<'_> {
         );
         Err(Error::new(ErrorCode::KeyNotFound, detail)
             .hint("check the namespace, the kinds and the labels"))
+    }
+
+    /// Returns whether the options admit an object through its container. `is_content` says that it was selected through one.
+    pub(super) async fn is_in_requested_container(
+        &mut self,
+        id: &ObjectId,
+        is_content: bool,
+    ) -> Result<bool, Error> {
+        let requested = &self.goal.requested;
+        // The contents of a chart's namespace or definition have no annotations of Helm, but disappear with it.
+        let may_be_of_chart =
+            is_content && requested.release.is_some() && requested.labels.is_empty();
+        for container in containers(id) {
+            let is_by_kind = self.goal.is_kind_requested(&container);
+            if is_by_kind && !requested.depends_on_content() {
+                return Ok(true);
+            }
+            if (is_by_kind || may_be_of_chart)
+                && self.versions(&container).await?.iter().any(|it| self.is_requested(it))
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Returns the earlier and the current version of an object, as far as they exist.
+    async fn versions(&mut self, id: &ObjectId) -> Result<Vec<Arc<Version>>, Error> {
+        let sides = self.read(id).await?;
+        Ok(sides.earlier.into_iter().chain(sides.current).collect())
     }
 
     async fn search(&mut self) -> Result<Selected, Error> {
@@ -151,8 +181,7 @@ impl Planner<'_> {
                 None => !sketch.is_readable && sketch.id.namespace == release.namespace,
             };
             if may_belong && self.goal.selection.contains(&sketch.id) {
-                let sides = self.read(&sketch.id).await?;
-                versions.extend(sides.earlier.into_iter().chain(sides.current));
+                versions.extend(self.versions(&sketch.id).await?);
             }
         }
         // A survey of a backup cannot know the newer records, with which Helm would still show the newer version.

@@ -263,3 +263,24 @@ async fn entry_of_a_namespace_keeps_later_work_and_fills_one_that_was_created_ag
         "restore deployment/web"
     );
 }
+
+#[tokio::test]
+async fn release_and_labels_restrict_the_undo_of_a_deleted_namespace() {
+    let store = Store::new().await;
+    let [foreign, encrypted] = ["configmaps/shop/foreign", "secrets/shop/a"];
+    store.put(SERVICE, of_release("web")).await;
+    store.put(foreign, object("foreign", json!({}))).await;
+    store.put_bytes(encrypted, b"k8s:enc:aescbc:v1:one:x").await;
+    let deleted = store.put(SHOP, deleting("shop")).await;
+    store.delete(&[SERVICE, foreign, encrypted, SHOP]).await;
+    let release = |name: &str| Selector { release: Some(name.to_owned()), ..in_shop() };
+    let plan = entry_of(release("web"), deleted).plan(&store.call).await.unwrap();
+    assert_eq!(order(&plan), "restore service/web, restore namespace/shop");
+    assert_eq!(harm::left_out(&plan), "secret/a");
+
+    let labels = Selector { labels: Some("team=other".to_owned()), ..list::kinds("ns") };
+    for selector in [release("other"), labels] {
+        let error = entry_of(selector, deleted).plan(&store.call).await.unwrap_err();
+        assert_eq!(error.code, ErrorCode::KeyNotFound);
+    }
+}

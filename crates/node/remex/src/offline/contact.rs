@@ -9,7 +9,7 @@ use super::Survivor;
 use crate::Security;
 use crate::peers::protocol::client::send_request;
 use crate::peers::protocol::handshake::Handshake;
-use crate::peers::protocol::handshake::Refusal;
+use crate::peers::protocol::refusal::Refusal;
 use crate::peers::protocol::request::PeerRequest;
 
 /// A node that responded at the peer address of a member.

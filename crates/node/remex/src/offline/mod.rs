@@ -264,7 +264,7 @@ fn create_cluster(
     let mut state = install_state(directory, snapshot, Membership::initial([member]))?;
     prepare(&mut state)?;
     let (index, revision) = (state.applied(), state.revision());
-    begin_log(directory, cluster, identity.id, &state, Term(0))?;
+    begin_log(directory, cluster, identity.id, last_applied(&state), Term(0))?;
     directory.write_identity(&identity)?;
     Ok(NewCluster { cluster, node: identity.id, name, revision, index })
 }
@@ -281,12 +281,16 @@ fn install_state(
     State::open(engine.into(), Options::default(), None).map_err(SnapshotError::State)
 }
 
-/// Creates an empty log that continues after the state.
+fn last_applied(state: &State<LsmEngine>) -> Position {
+    Position { index: state.applied().get(), term: state.applied_term().get() }
+}
+
+/// Creates an empty log that continues after the entry `last`.
 fn begin_log(
     directory: &Directory,
     cluster: ClusterId,
     node: NodeId,
-    state: &State<LsmEngine>,
+    last: Position,
     term_min: Term,
 ) -> Result<(), OpenError> {
     let path = directory.log();
@@ -300,7 +304,6 @@ fn begin_log(
     };
     let (mut log, _) = Log::open(disk, options)
         .map_err(|error| failed(&error, matches!(error, remex_log::OpenError::Full { .. })))?;
-    let last = Position { index: state.applied().get(), term: state.applied_term().get() };
     let hard_state = HardState { term: last.term.max(term_min.get()), vote: 0, commit: last.index };
     log.start_after(Some(hard_state), last)
         .and_then(|()| log.sync())

@@ -15,7 +15,7 @@ use crate::disk::first_peer;
 use crate::disk::identity::Phase;
 use crate::membership::local::LocalNode;
 use crate::peers::protocol::client::{RequestError, send_request_to_leader};
-use crate::peers::protocol::handshake::Refusal;
+use crate::peers::protocol::refusal::Refusal;
 use crate::peers::protocol::request::PeerRequest;
 use crate::peers::protocol::response::PeerResponse;
 

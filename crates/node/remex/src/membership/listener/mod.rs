@@ -28,9 +28,8 @@ use crate::membership::local::RunningReplica;
 use crate::membership::parts::MembershipParts;
 use crate::peers::cluster::{Cluster, Direction, Peer};
 use crate::peers::protocol::address::AddressCheck;
-use crate::peers::protocol::handshake::{
-    Format, Handshake, HandshakeReply, Purpose, Refusal, RefusalCode,
-};
+use crate::peers::protocol::handshake::{Format, Handshake, HandshakeReply, Purpose};
+use crate::peers::protocol::refusal::{Refusal, RefusalCode};
 use crate::peers::protocol::request::PeerRequest;
 use crate::peers::protocol::response::PeerResponse;
 use crate::peers::protocol::{authenticate, frame};

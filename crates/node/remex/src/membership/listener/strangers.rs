@@ -15,7 +15,8 @@ use crate::peers::protocol::address::AddressCheck;
 use crate::peers::protocol::authenticate::{self, Authenticated, check_name, denied, is_sender};
 use crate::peers::protocol::ca_request::CaRequest;
 use crate::peers::protocol::frame::{self, HANDSHAKE_BYTES_MAX};
-use crate::peers::protocol::handshake::{Handshake, Refusal};
+use crate::peers::protocol::handshake::Handshake;
+use crate::peers::protocol::refusal::Refusal;
 use crate::peers::protocol::request::PeerRequest;
 use crate::peers::protocol::response::PeerResponse;
 

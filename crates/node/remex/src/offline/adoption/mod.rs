@@ -29,8 +29,10 @@ mod unfinished;
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io;
+use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
+use std::thread;
 
 use bytes::Bytes;
 use remex_model::{
@@ -45,7 +47,7 @@ pub use self::key_sum::{KeySum, Summand, mix};
 use self::responder::Responder;
 pub use self::space::{DiskNeed, available_bytes};
 pub use self::unfinished::Unfinished;
-use super::begin_log;
+use super::{begin_log, last_applied};
 use crate::config::timeouts::PeerTimeouts;
 use crate::disk::comparison::COMPARISON;
 pub use crate::disk::comparison::Comparison;
@@ -58,7 +60,7 @@ use crate::disk::peer_marks::PeerMarks;
 use crate::disk::random;
 use crate::peers::protocol::client::{RequestError, send_request};
 use crate::peers::protocol::handshake::Handshake;
-use crate::peers::protocol::handshake::Refusal;
+use crate::peers::protocol::refusal::Refusal;
 use crate::peers::protocol::request::PeerRequest;
 pub use crate::peers::protocol::response::Offer;
 use crate::peers::protocol::response::PeerResponse;
@@ -301,11 +303,18 @@ impl Adopter {
         add_checksum(&mut content);
         let path = self.directory.path();
         let failed = |source| OpenError::DataDir { path: path.to_owned(), source };
-        conversion.flush().map_err(failed)?;
-        // The running node sends this file to the members that finish later. Its own state has moved on by then.
-        replace(path, FIRST_STATE, &content).map_err(failed)?;
         let Origin { cluster, id, .. } = self.origin;
-        begin_log(&self.directory, cluster, id, &conversion.state, first.tables.term)?;
+        let last = last_applied(&conversion.state);
+        let create_log = || begin_log(&self.directory, cluster, id, last, first.tables.term);
+        // Clients wait for each sync, so those of the log and the engine overlap. Their order does not matter, because
+        // the directory counts only after `finish`.
+        thread::scope(|scope| {
+            let log = thread::Builder::new().spawn_scoped(scope, create_log).map_err(failed)?;
+            conversion.flush().map_err(failed)?;
+            // The running node sends this file to the members that finish later. Its own state has moved on by then.
+            replace(path, FIRST_STATE, &content).map_err(failed)?;
+            log.join().unwrap_or_else(|panic| resume_unwind(panic))
+        })?;
         self.identity.has_log = true;
         Ok(())
     }

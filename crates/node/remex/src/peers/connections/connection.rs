@@ -16,7 +16,7 @@ use crate::config::timeouts::{PeerTimeouts, START_MAX};
 use crate::peers::cluster::{Cluster, Peer};
 use crate::peers::protocol::client;
 use crate::peers::protocol::connect::{ConnectError, connect};
-use crate::peers::protocol::handshake::{Refusal, RefusalCode};
+use crate::peers::protocol::refusal::{Refusal, RefusalCode};
 use crate::shared::driver_inbox::{DriverInbox, Input};
 
 /// Log filters of users contain this name, so it does not follow the module.

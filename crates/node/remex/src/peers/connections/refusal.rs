@@ -3,8 +3,7 @@
 use crate::Security;
 use crate::peers::cluster::{Cause, Obstacle};
 use crate::peers::protocol::connect::ConnectError;
-use crate::peers::protocol::handshake::Refusal;
-use crate::peers::protocol::handshake::RefusalCode;
+use crate::peers::protocol::refusal::{Refusal, RefusalCode};
 
 /// Returns why the node `local` has no connection to the member `remote`. Returns `None` if no node has responded.
 pub(super) fn describe(

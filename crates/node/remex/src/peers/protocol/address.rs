@@ -10,7 +10,8 @@ use remex_model::Member;
 use remex_tls::{Exemptions, Link, Location, Mismatch, Stream, Verified};
 use tokio::sync::watch;
 
-use super::handshake::{Handshake, Refusal, RefusalCode};
+use super::handshake::Handshake;
+use super::refusal::{Refusal, RefusalCode};
 use crate::Security;
 
 pub(crate) const REMEDY: &str = "issue a certificate for that address, or start all members with --peer-skip-client-san-verification";

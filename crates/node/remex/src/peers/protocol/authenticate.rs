@@ -20,7 +20,8 @@ use remex_tls::{NONCE_BYTES, NodeTls, PeerSecret, Side, Stream, Verified, nonce}
 use tokio::net::TcpStream;
 
 use super::frame;
-use super::handshake::{Format, Handshake, HandshakeReply, MAGIC, Refusal, RefusalCode};
+use super::handshake::{Format, Handshake, HandshakeReply, MAGIC};
+use super::refusal::{Refusal, RefusalCode};
 use crate::Security;
 
 const FORMAT: u32 = 5;

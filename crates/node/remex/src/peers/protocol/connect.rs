@@ -13,7 +13,8 @@ use tokio::net::TcpStream;
 use super::address::AddressCheck;
 use super::authenticate::{self, check_name};
 use super::frame;
-use super::handshake::{Format, Handshake, HandshakeReply, Refusal, RefusalCode};
+use super::handshake::{Format, Handshake, HandshakeReply};
+use super::refusal::{Refusal, RefusalCode};
 use crate::Security;
 
 /// Log filters of users contain this name, so it does not follow the module.

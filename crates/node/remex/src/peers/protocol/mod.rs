@@ -28,6 +28,7 @@ pub(crate) mod first_state;
 pub(crate) mod frame;
 pub(crate) mod handshake;
 pub(crate) mod port;
+pub(crate) mod refusal;
 pub(crate) mod renewals;
 pub(crate) mod request;
 pub(crate) mod response;

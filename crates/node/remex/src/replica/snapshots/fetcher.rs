@@ -258,7 +258,7 @@ impl FailureLog {
 ///
 /// `expected` is the name of the member at `address`, if it is known.
 /// If the other node refuses the connection of this node, the error contains its
-/// [`Refusal`](crate::peers::protocol::handshake::Refusal).
+/// [`Refusal`](crate::peers::protocol::refusal::Refusal).
 pub(crate) async fn fetch(
     security: &Security,
     address: &str,

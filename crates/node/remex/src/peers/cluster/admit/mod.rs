@@ -18,7 +18,8 @@ use remex_model::{Member, NodeId};
 use remex_replica::{Admission, PeerClaim, PeerRefusal};
 
 use super::{Cluster, Peer};
-use crate::peers::protocol::handshake::{Handshake, Refusal, RefusalCode};
+use crate::peers::protocol::handshake::Handshake;
+use crate::peers::protocol::refusal::{Refusal, RefusalCode};
 
 impl Cluster {
     /// Returns the peer for the node that sent the handshake. If the node is not admitted, returns the

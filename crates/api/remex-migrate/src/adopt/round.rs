@@ -22,6 +22,9 @@ use crate::import::snapshot::sums::{Span, Sums};
 struct Question {
     #[prost(message, repeated, tag = 1)]
     spans: Vec<Span>,
+    /// The checksums of leases and passwords are large, so the first request, which a waiting node repeats, omits them.
+    #[prost(bool, tag = 2)]
+    wants_tables: bool,
 }
 
 /// The fields of an [`Offer`], and the data of a member.
@@ -65,6 +68,10 @@ impl OwnAnswers {
         let mut summary = self.summary.clone();
         if let Some(summary) = &mut summary {
             summary.sums = question.spans.iter().map(|span| self.sums.of(*span)).collect();
+            if !question.wants_tables {
+                summary.lease_groups.clear();
+                summary.passwords.clear();
+            }
         }
         let Offer { last: (last_term, last_index), applied, term } = self.offer;
         Answer {
@@ -109,7 +116,7 @@ pub(super) async fn ask(adopter: &Adopter, own: &OwnAnswers) -> Result<Decision,
         return Ok(Decision::Missing(missing));
     }
 
-    let question = Question { spans: list_spans(&first.offers) };
+    let question = Question { spans: list_spans(&first.offers), wants_tables: true };
     let responses = adopter.ask_about_data(&first.comparing, question.encode_to_vec().into());
     let second = match collect(responses).await {
         ControlFlow::Continue(collected) => collected,
@@ -132,6 +139,11 @@ pub(super) async fn ask(adopter: &Adopter, own: &OwnAnswers) -> Result<Decision,
         return Ok(Decision::Missing(silent.iter().map(describe).collect()));
     }
     Ok(decision)
+}
+
+/// Returns whether a member runs the new cluster. Unlike [`ask`], this compares no data.
+pub(super) async fn cluster_exists(adopter: &Adopter) -> bool {
+    collect(adopter.ask()).await.is_break()
 }
 
 /// Waits for all responses, unless one shows that the cluster exists already.
@@ -173,4 +185,22 @@ pub(super) fn list_spans(offers: &Offers) -> Vec<Span> {
     spans.sort_by_key(|span| (span.from, span.through));
     spans.dedup();
     spans
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_second_response_grows_with_the_leases() {
+        let mut summary = DataSummary::default();
+        for group in 0..1024 {
+            summary.lease_groups.entry(group).or_default().sum = 1;
+        }
+        let offer = Offer { last: (Term(2), Index(9)), applied: Index(9), term: Term(2) };
+        let own = OwnAnswers { offer, summary: Some(summary), sums: Sums::default() };
+        assert!(own.describe(&[]).len() < 100);
+        let second = own.answer(&Question { spans: Vec::new(), wants_tables: true });
+        assert_eq!(second.summary.unwrap().lease_groups.len(), 1024);
+    }
 }

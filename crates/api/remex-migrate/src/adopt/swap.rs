@@ -38,6 +38,9 @@ const PAUSE: Duration = Duration::from_millis(300);
 /// Pause between two rounds once all voters run Remex. Clients are waiting then.
 const SHORT_PAUSE: Duration = Duration::from_millis(20);
 
+/// Time between two comparisons while another member creates the cluster. It is well below [`STOP_DELAY`].
+const COMPARISON_INTERVAL: Duration = Duration::from_secs(1);
+
 /// A member that is silent for longer is not just starting.
 const START_TIME: Duration = Duration::from_secs(3);
 
@@ -220,7 +223,9 @@ impl Rounds<'_> {
         // When this node has last seen all voters.
         let mut followed_at: Option<Instant> = None;
         loop {
-            let (reason, pause) = match round::ask(self.adopter, self.answers).await? {
+            let decision = round::ask(self.adopter, self.answers).await?;
+            let has_creator = matches!(decision, Decision::Follow(_));
+            let (reason, pause) = match decision {
                 Decision::Create(founding, comparison) => {
                     return Ok(Outcome::Create(founding, comparison));
                 }
@@ -232,7 +237,6 @@ impl Rounds<'_> {
                     (logged_reason.clone(), SHORT_PAUSE)
                 }
                 Decision::Follow(name) => {
-                    followed_at = Some(Instant::now());
                     (format!("waiting for {name}, which has the newest data"), SHORT_PAUSE)
                 }
                 // The creator of the cluster closes its port while it starts its node. That is no reason to slow down,
@@ -255,8 +259,21 @@ impl Rounds<'_> {
                 logged_reason = reason;
                 logged_at = Instant::now();
             }
-            // A new member ends the pause, because it may be the last voter, and clients are waiting.
-            tokio::time::timeout(pause, self.adopter.wait_for_newcomer()).await.ok();
+            if has_creator {
+                self.wait_for_cluster().await;
+                followed_at = Some(Instant::now());
+            } else {
+                // A new member ends the pause, because it may be the last voter, and clients are waiting.
+                tokio::time::timeout(pause, self.adopter.wait_for_newcomer()).await.ok();
+            }
+        }
+    }
+
+    /// Returns when the cluster exists, or when the next comparison is due.
+    async fn wait_for_cluster(&self) {
+        let began = Instant::now();
+        while began.elapsed() < COMPARISON_INTERVAL && !round::cluster_exists(self.adopter).await {
+            tokio::time::sleep(SHORT_PAUSE).await;
         }
     }
 }

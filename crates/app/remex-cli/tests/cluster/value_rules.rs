@@ -95,6 +95,17 @@ fn new_rule_lists_all_violations_and_spares_locks_and_longer_prefixes() {
 }
 
 #[test]
+fn removal_of_an_absent_rule_keeps_the_cluster_version() {
+    let cluster = start(1);
+    for arguments in ["value-format", "value-schema --prefix p/"] {
+        exits(&cluster, 0, &format!("remex settings {arguments} --unset"));
+    }
+    let text = cluster.nodes()[0].get("/v1/cluster").unwrap().text();
+    let status: serde_json::Value = serde_json::from_str(&text).unwrap();
+    assert!(status["cluster_version"].as_u64().unwrap() < 9, "{status}");
+}
+
+#[test]
 fn retry_of_a_write_from_before_the_rule_gets_its_result() {
     let cluster = start(1);
     let send = |key| {

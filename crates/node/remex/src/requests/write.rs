@@ -118,7 +118,7 @@ impl RequestHandler {
     pub(super) async fn write(
         &self,
         context: &Context<'_>,
-        mut proposal: Proposal,
+        proposal: Proposal,
     ) -> Result<Receipt, Error> {
         let path = Path::of(&proposal.op);
         // `_addition` and `_permit` hold the write's share of common limits until it has a result.
@@ -159,14 +159,31 @@ impl RequestHandler {
                 Box::pin(self.renew_lease(context, proposal)).await
             }
             Path::Accounts => Box::pin(self.commit_for_accounts(context, proposal)).await,
-            Path::Settings => {
-                unset_to_default(&mut proposal.op);
-                self.commit(context, proposal).await
-            }
+            Path::Settings => Box::pin(self.change_settings(context, proposal)).await,
             Path::Commit | Path::Renewal | Path::Forget => {
                 self.commit_marked(context, proposal, mark).await
             }
         }
+    }
+
+    async fn change_settings(
+        &self,
+        context: &Context<'_>,
+        mut proposal: Proposal,
+    ) -> Result<Receipt, Error> {
+        // A cluster whose version is too low for value rules has none. An entry would only prevent a downgrade.
+        if let Op::Settings(changes) = &proposal.op
+            && changes.iter().all(|change| change.setting.is_value_rule() && change.value.is_none())
+        {
+            let replica = self.wait_linearizable(context).await?;
+            let state = read(&replica.state);
+            if state.membership().version() < proposal.since() {
+                let applied = Applied::SettingsChanged(changes.len());
+                return Ok(Receipt { revision: state.revision(), applied });
+            }
+        }
+        unset_to_default(&mut proposal.op);
+        self.commit(context, proposal).await
     }
 
     /// Delays a write that would disturb other clients. The caller must keep the permit until the write has a result.

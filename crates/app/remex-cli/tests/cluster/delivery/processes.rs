@@ -90,6 +90,23 @@ fn cache_serves_an_outage_but_no_refusal() {
 }
 
 #[test]
+fn cache_drops_variables_with_which_the_command_fails() {
+    let mut site = with_server();
+    let run = "remex run --prefix app/ --cache cache --retries 0";
+    site.run(&format!("{run} -- true; remex put app/host b"));
+    // The exit code after a requested stop says nothing about the variables.
+    let mut stopped = site.spawn(&format!("{run} --follow -- sh server"));
+    site.wait_for_file("log", "b ");
+    stopped.signal(Signal::TERM).unwrap();
+    assert_eq!(stopped.wait_exit(TEST_TIMEOUT).unwrap().code(), Some(7));
+
+    site.run("remex put app/host typo");
+    site.expect_failure(&format!("{run} --follow -- false"), 1, "soon after it got new variables");
+    site.cluster.node(0).kill().unwrap();
+    assert_eq!(site.run(&format!("{run} -- printenv HOST")), "b\n");
+}
+
+#[test]
 #[ignore = "needs root"]
 fn first_process_collects_orphans_and_passes_on_signals() {
     let site = with_server();

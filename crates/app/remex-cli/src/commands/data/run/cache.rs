@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -22,6 +22,8 @@ use crate::terminal::exit::{Exit, Failure};
 const START: &[u8] = br#"{"remex_cache":"#;
 const VERSION: u32 = 1;
 const BYTES_MAX: u64 = 64 << 20;
+/// If a command fails within this time after it got new variables, they are the likely cause.
+const TRIAL: Duration = Duration::from_secs(60);
 
 /// The content of the file.
 #[derive(Serialize, Deserialize)]
@@ -36,33 +38,88 @@ struct Saved {
     variables: Vec<SavedVariable>,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(PartialEq, Serialize, Deserialize)]
 struct SavedVariable {
     name: String,
     key: String,
     base64: String,
 }
 
-/// Replaces the file of `--cache`, if that option is given.
-pub(super) fn save(options: &Run, variables: &Variables) -> Result<(), Failure> {
-    let Some(path) = &options.cache else { return Ok(()) };
-    let encode = |(name, variable): (&String, &Variable)| SavedVariable {
-        name: name.clone(),
-        key: variable.key.clone(),
-        base64: STANDARD.encode(&variable.value),
-    };
-    let saved = Saved {
-        version: VERSION,
-        time: Timestamp::now().as_second(),
-        revision: variables.revision,
-        prefixes: options.prefix.clone(),
-        name_prefix: options.name_prefix.clone(),
-        variables: variables.by_name.iter().map(encode).collect(),
-    };
-    write(path, &saved).map_err(|error| {
-        let message = format!("cannot write the cache {}, so a start during an outage would not have these values: {error}", path.display());
-        Failure::new(Exit::Failure, message)
-    })
+impl Saved {
+    fn new(options: &Run, variables: &Variables) -> Self {
+        let encode = |(name, variable): (&String, &Variable)| SavedVariable {
+            name: name.clone(),
+            key: variable.key.clone(),
+            base64: STANDARD.encode(&variable.value),
+        };
+        Self {
+            version: VERSION,
+            time: Timestamp::now().as_second(),
+            revision: variables.revision,
+            prefixes: options.prefix.clone(),
+            name_prefix: options.name_prefix.clone(),
+            variables: variables.by_name.iter().map(encode).collect(),
+        }
+    }
+}
+
+/// Writes the file of `--cache`, if that option is given.
+///
+/// New variables are saved at once and taken back after a failure. If they were saved only after their trial, a restart of
+/// the machine could bring back a password that has just been replaced.
+pub(super) struct Cache<'a> {
+    options: &'a Run,
+    trial: Option<Trial>,
+}
+
+/// The first time of a command with new variables.
+struct Trial {
+    previous: Saved,
+    ends_at: Instant,
+}
+
+impl<'a> Cache<'a> {
+    pub(super) fn new(options: &'a Run) -> Self {
+        Self { options, trial: None }
+    }
+
+    pub(super) fn save(&mut self, variables: &Variables, now: Instant) -> Result<(), Failure> {
+        let Some(path) = &self.options.cache else { return Ok(()) };
+        let saved = Saved::new(self.options, variables);
+        if let Ok(replaced) = read(path, self.options)
+            && replaced.variables != saved.variables
+        {
+            // Variables that have not passed their own trial may be just as bad.
+            let previous = self.end_trial(now).unwrap_or(replaced);
+            self.trial = Some(Trial { previous, ends_at: now + TRIAL });
+        }
+        write(path, &saved).map_err(|error| {
+            let message = format!("cannot write the cache {}, so a start during an outage would not have these values: {error}", path.display());
+            Failure::new(Exit::Failure, message)
+        })
+    }
+
+    /// Restores the previous variables if the command has failed during the trial of new ones.
+    pub(super) fn roll_back(&mut self, now: Instant) {
+        let Some(path) = &self.options.cache else { return };
+        let Some(previous) = self.end_trial(now) else { return };
+        let name = path.display();
+        let result = match write(path, &previous) {
+            Ok(()) => {
+                format!("so the cache {name} has those of revision {} again", previous.revision)
+            }
+            Err(error) => format!("which cannot be removed from the cache {name}: {error}"),
+        };
+        warnings::print(&[format!(
+            "the command has failed soon after it got new variables, {result}"
+        )]);
+    }
+
+    /// Returns the previous content of the file, unless the current one has passed its trial.
+    fn end_trial(&mut self, now: Instant) -> Option<Saved> {
+        let trial = self.trial.take()?;
+        (now < trial.ends_at).then_some(trial.previous)
+    }
 }
 
 fn write(path: &Path, saved: &Saved) -> io::Result<()> {
@@ -148,4 +205,45 @@ fn read(path: &Path, options: &Run) -> Result<Saved, String> {
         return Err("it was saved with another --prefix or --name-prefix".to_owned());
     }
     Ok(saved)
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Args, Command, FromArgMatches};
+
+    use super::*;
+
+    #[test]
+    fn failure_restores_the_last_variables_that_have_passed_their_trial() {
+        // The numbers are seconds. Each save has its time as its revision and value.
+        for (saves, failure, expected) in [
+            (&[0][..], 1, 0),
+            (&[0, 100], 101, 0),
+            (&[0, 100], 160, 100),
+            (&[0, 100, 150], 170, 0),
+            (&[0, 100, 200], 201, 100),
+        ] {
+            let directory = tempfile::tempdir().unwrap();
+            let path = directory.path().join("cache");
+            let words = ["run", "--prefix=a/", "--cache", path.to_str().unwrap(), "--", "true"];
+            let matches = Run::augment_args(Command::new("run")).get_matches_from(words);
+            let options = Run::from_arg_matches(&matches).unwrap();
+            let mut cache = Cache::new(&options);
+            let start = Instant::now();
+            for &revision in saves {
+                let variable = Variable { key: "a/b".into(), value: format!("{revision}").into() };
+                let variables = Variables { revision, by_name: [("B".into(), variable)].into() };
+                cache.save(&variables, start + Duration::from_secs(revision)).unwrap();
+            }
+            cache.roll_back(start + Duration::from_secs(failure));
+            assert_eq!(read(&path, &options).unwrap().revision, expected, "{saves:?}");
+        }
+    }
+
+    #[test]
+    fn failed_lookup_is_not_an_absent_cache() {
+        let directory = tempfile::tempdir().unwrap();
+        assert!(may_replace(&directory.path().join("absent")).unwrap());
+        may_replace(&directory.path().join("x".repeat(300))).unwrap_err();
+    }
 }

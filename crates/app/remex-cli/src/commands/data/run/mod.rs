@@ -8,13 +8,14 @@ mod variables;
 use std::io::ErrorKind;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::sleep;
 
 pub(crate) use self::arguments::Run;
+use self::cache::Cache;
 use self::supervisor::{Restart, Supervisor};
 use self::variables::{Reader, Variables};
 use super::follow::{self, Follower, RETRY_PAUSE, Receiver, layers};
@@ -38,7 +39,8 @@ impl Run {
     }
 
     async fn replace_process(&self, globals: &Globals) -> Result<(), Failure> {
-        let variables = self.read_first(&mut Reader::new(self), globals).await?;
+        let variables =
+            self.read_first(&mut Reader::new(self), &mut Cache::new(self), globals).await?;
         let (program, arguments) = self.command.split_first().expect("clap requires a command");
         let error = Command::new(program).args(arguments).envs(variables.pairs()).exec();
         Err(match error.kind() {
@@ -51,6 +53,7 @@ impl Run {
     async fn read_first(
         &self,
         reader: &mut Reader<'_>,
+        cache: &mut Cache<'_>,
         globals: &Globals,
     ) -> Result<Variables, Failure> {
         let requester = Requester::open(globals)?;
@@ -77,7 +80,7 @@ impl Run {
             supervisor::check_start(self, &variables)?;
         }
         // A full disk must not keep the application from starting.
-        if let Err(failure) = cache::save(self, &variables) {
+        if let Err(failure) = cache.save(&variables, Instant::now()) {
             warnings::print(&[failure.message]);
         }
         Ok(variables)
@@ -89,19 +92,23 @@ impl Run {
         let program = self.command.first().expect("clap requires a command").display().to_string();
         let mut follower = Follower::new(&self.prefix, self.report.as_deref(), program, globals)?;
         let mut reader = Reader::new(self);
+        let mut cache = Cache::new(self);
         let variables = tokio::select! {
-            variables = Box::pin(self.read_first(&mut reader, globals)) => variables?,
+            variables = Box::pin(self.read_first(&mut reader, &mut cache, globals)) => variables?,
             signal = wait_for_end(&mut signals) => return Err(Failure::silent(Exit::of_signal(signal))),
         };
-        let supervisor = Supervisor::start(self, &variables, signals)?;
+        let mut supervisor = Supervisor::start(self, &variables, signals)?;
         let revision = variables.revision;
         let (restarts, requests) = mpsc::channel(1);
         let mut application =
-            Application { options: self, reader, variables, is_saved: true, restarts };
+            Application { options: self, reader, cache, variables, is_saved: true, restarts };
         let code = tokio::select! {
             code = supervisor.run(requests) => code,
             never = Box::pin(follower.run(&mut application, Some(revision))) => match never {},
         };
+        if matches!(code, Ok(1..)) && !supervisor.is_ending {
+            application.cache.roll_back(Instant::now());
+        }
         follower.stop().await;
         exit_with(code?)
     }
@@ -121,6 +128,7 @@ async fn wait_for_end(signals: &mut Signals) -> Signal {
 struct Application<'a> {
     options: &'a Run,
     reader: Reader<'a>,
+    cache: Cache<'a>,
     /// The variables with which the command runs.
     variables: Variables,
     is_saved: bool,
@@ -152,7 +160,7 @@ impl Receiver for Application<'_> {
 
     async fn complete(&mut self) -> Result<(), Failure> {
         if !self.is_saved {
-            cache::save(self.options, &self.variables)?;
+            self.cache.save(&self.variables, Instant::now())?;
             self.is_saved = true;
         }
         Ok(())

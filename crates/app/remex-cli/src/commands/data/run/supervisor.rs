@@ -36,7 +36,7 @@ pub(super) struct Supervisor<'a> {
     exits: unix::Signal,
     tree: Tree,
     /// Whether the command was asked to end. A restart would then lose that request.
-    is_ending: bool,
+    pub(super) is_ending: bool,
 }
 
 impl<'a> Supervisor<'a> {
@@ -52,7 +52,7 @@ impl<'a> Supervisor<'a> {
 
     /// Returns the exit code of the command, once it exits for another reason than a restart.
     pub(super) async fn run(
-        mut self,
+        &mut self,
         mut restarts: mpsc::Receiver<Restart>,
     ) -> Result<u8, Failure> {
         loop {

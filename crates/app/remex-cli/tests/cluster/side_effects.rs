@@ -126,3 +126,15 @@ fn move_of_sibling_folders_asks_on_a_terminal() {
     terminal.type_line(&format!("remex mv --prefix dev test -e {} 2>/dev/null", node.address()));
     terminal.wait_for("moved 1 key");
 }
+
+#[test]
+fn put_of_another_type_warns_on_a_terminal() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    put(node, "port", "5432");
+    let terminal = Terminal::start(cluster.directory(), "bash --norc", (200, 50));
+    terminal.type_line(&format!("remex put port 54x2 -e {}", node.address()));
+    terminal.wait_for("`port` was a number, and is now text");
+    terminal.type_line(&format!("remex put port true -e {}", node.address()));
+    terminal.wait_for("`port` was text, and is now a boolean; to store text");
+}

@@ -20,4 +20,5 @@ pub(super) mod search;
 pub(super) mod touch;
 pub(super) mod tree;
 pub(super) mod txn;
+mod type_change;
 pub(super) mod watch;

@@ -12,6 +12,7 @@ use remex_input::text::{self, Cause};
 use remex_model::{Limits, units};
 use serde::de::IgnoredAny;
 
+use super::type_change;
 use crate::commands::dry_run::{self, DryRun};
 use crate::options::Globals;
 use crate::requester::Requester;
@@ -84,7 +85,7 @@ impl Put {
         let value = read_value(&self.value, self.allow_empty).await?;
         let note = encoding_note(&value, &self.key, &self.value, globals).filter(|_| !self.raw);
         let requester = Requester::open(globals)?;
-        let call = put.call(&self.key, value)?;
+        let call = put.call(&self.key, value.clone())?;
         if self.dry_run.is_on {
             return dry_run::ask(&requester, call, explain).await?.print(globals, &[]);
         }
@@ -97,6 +98,9 @@ impl Put {
         }
         let result: PutResult = response.json()?;
         globals.note(&format!("revision {}", result.revision));
+        if !self.raw {
+            type_change::warn(&requester, &result, &value).await;
+        }
         Ok(())
     }
 }

@@ -9,7 +9,8 @@ use remex_input::text;
 use remex_model::{Key, Value};
 use remex_ops::import::{ImportOptions, Source};
 
-use crate::commands::transfer::local_failure;
+use crate::commands::transfer::{counted, local_failure};
+use crate::commands::warnings;
 use crate::terminal::exit::Failure;
 
 const FROM: &str = "--from env, json, yaml, toml or properties";
@@ -40,10 +41,24 @@ pub(super) fn read(
         let usual = format!("correct the {format} syntax, or name another format with --from");
         Failure::usage(format!("{name}: {error}")).hint(error.hint().unwrap_or(&usual))
     })?;
+    if format == Format::Env {
+        warn_about_references(&leaves);
+    }
     let values = leaves.into_iter().map(|Leaf { path, value, is_json }| {
         (Key::from(path), Value { bytes: value.into(), json: is_json })
     });
     Source::values(name, values, options).map_err(local_failure)
+}
+
+/// Compose and most libraries for `.env` expand `${NAME}`. A lone `$` is more often a part of a password.
+fn warn_about_references(leaves: &[Leaf]) {
+    let mut found = leaves.iter().filter(|leaf| leaf.value.windows(2).any(|pair| pair == b"${"));
+    let Some(first) = found.next() else { return };
+    let values = counted(1 + found.count() as u64, "value");
+    warnings::print(&[format!(
+        "${{...}} is not expanded, and stays as text in {values}, such as {}; if it is a reference, replace it in the file",
+        first.path
+    )]);
 }
 
 /// Adds `--split` to the hint for a source that does not begin like an export.

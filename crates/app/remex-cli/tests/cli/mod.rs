@@ -11,6 +11,7 @@ mod data_directories;
 mod help;
 mod hints;
 mod inputs;
+mod layers;
 mod long_commands;
 mod manual;
 mod node;

@@ -160,3 +160,34 @@ fn replaced_file_changes_only_its_content() {
         assert_eq!(getxattr(site.path("web/a"), "trusted.label", &mut [0; 8]), Ok(1));
     }
 }
+
+#[test]
+fn recreated_folder_gets_all_files_and_admits_no_second_follower() {
+    let site = Site::new("remex put web/a 1; remex put web/b 2");
+    let _follower = site.spawn(
+        "remex export web/ --dir web --follow --report status/ --check 'if rm wipe; then rm -r web; fi' --exec 'cat web/* >> loaded'",
+    );
+    site.wait_for_report("\"error\":null");
+    site.run("rm -r web; remex put web/a 3");
+    site.wait_for_file("loaded", "1232");
+    site.expect_failure("remex export web/ --dir web --follow --timeout 30s", 9, "another process");
+    site.run("touch wipe; remex put web/a 4");
+    site.wait_for_file("loaded", "123242");
+}
+
+#[test]
+#[ignore = "needs root"]
+fn state_of_a_follower_belongs_to_the_owner_of_the_folder() {
+    let site = Site::new("mkdir web; chown 12:34 web; remex put web/a secret");
+    let follower = site.spawn("remex export web/ --dir web --follow --exec false");
+    wait_for_message(&follower, "--exec failed");
+    let owners = site.run("cd web; stat -c %u:%g .remex-files .remex-reload a");
+    assert_eq!(owners, "12:34\n12:34\n0:0\n");
+}
+
+#[test]
+fn reference_in_an_env_file_stays_text_with_a_warning() {
+    let site = Site::new("printf 'A=pa$s\\nB=${A}/b\\n' > .env");
+    site.expect_failure("remex import .env --split --prefix app/", 0, "in 1 value, such as B;");
+    assert_eq!(site.run("remex get app/B"), "${A}/b");
+}

@@ -4,6 +4,8 @@
 
 use std::collections::BTreeSet;
 use std::fs::{self, File, TryLockError};
+use std::io::ErrorKind;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use remex_input::text;
@@ -26,16 +28,22 @@ const RELOAD: &str = ".remex-reload";
 #[derive(Debug)]
 pub struct Ledger {
     root: PathBuf,
+    /// The directory that had this path at the time of [`Self::lock`].
+    locked: Option<File>,
 }
 
 impl Ledger {
     /// Returns the ledger of a directory, which need not exist.
     pub fn new(root: &Path) -> Self {
-        Self { root: root.to_owned() }
+        Self { root: root.to_owned(), locked: None }
     }
 
-    /// Keeps other followers out of the directory while the result is open, because they would delete each other's files.
-    pub fn lock(&self) -> Result<File, Error> {
+    /// Keeps other followers out of the directory while this value exists, because they would delete each other's files.
+    /// If the directory has been replaced since the last call, locks the new one.
+    pub fn lock(&mut self) -> Result<(), Error> {
+        if self.is_locked()? {
+            return Ok(());
+        }
         create_root(&self.root)?;
         let directory = File::open(&self.root).map_err(|error| unwritable(&self.root, &error))?;
         match directory.try_lock() {
@@ -47,8 +55,26 @@ impl Ledger {
                 Err(Error::new(ErrorCode::Conflict, detail).hint(hint))
             }
             // Some network file systems cannot lock a directory.
-            Ok(()) | Err(TryLockError::Error(_)) => Ok(directory),
+            Ok(()) | Err(TryLockError::Error(_)) => {
+                self.locked = Some(directory);
+                Ok(())
+            }
         }
+    }
+
+    /// Returns whether the path still leads to the directory that this value has locked.
+    pub fn is_locked(&self) -> Result<bool, Error> {
+        let Some(locked) = &self.locked else { return Ok(false) };
+        let failed = |error| unwritable(&self.root, &error);
+        let current = match self.root.metadata() {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(false),
+            found => found.map_err(failed)?,
+        };
+        let locked = match locked.metadata() {
+            Err(error) if error.kind() == ErrorKind::StaleNetworkFileHandle => return Ok(false),
+            found => found.map_err(failed)?,
+        };
+        Ok(current.dev() == locked.dev() && current.ino() == locked.ino())
     }
 
     /// Finishes a replacement that a killed process has begun, and deletes its other temporary files.
@@ -85,12 +111,12 @@ impl Ledger {
     /// Makes a replacement record the names of the delivered files.
     pub fn record_names(staging: &mut Staging, names: &BTreeSet<Key>) -> Result<(), Error> {
         let lines: Vec<&[u8]> = names.iter().flat_map(|name| [name.as_bytes(), b"\n"]).collect();
-        staging.add_file(&DELIVERED.into(), &lines.concat())
+        staging.add_state_file(&DELIVERED.into(), &lines.concat())
     }
 
     /// Makes a replacement record that the application must load the files.
     pub fn require_reload(staging: &mut Staging) -> Result<(), Error> {
-        staging.add_file(&RELOAD.into(), b"")
+        staging.add_state_file(&RELOAD.into(), b"")
     }
 
     /// Returns whether the files are complete, but the application has not loaded them.

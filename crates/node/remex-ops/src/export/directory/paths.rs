@@ -85,6 +85,9 @@ pub(super) fn unwritable(path: &Path, error: &io::Error) -> Error {
     let hint = match error.kind() {
         ErrorKind::InvalidFilename => "shorten the key, or export NDJSON, which takes any key",
         ErrorKind::AlreadyExists => "check for keys that differ only in the case of their letters",
+        ErrorKind::PermissionDenied => {
+            "name a writable directory; if root has exported into this one, give the files to this user with chown"
+        }
         _ => "name a directory that is writable and has enough disk space",
     };
     Error::new(ErrorCode::Internal, format!("cannot write {}: {error}", path.display())).hint(hint)

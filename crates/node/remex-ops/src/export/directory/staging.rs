@@ -8,7 +8,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, BufWriter, ErrorKind, Write};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
 use std::path::{Path, PathBuf};
 
 use remex_input::{private_file, temporary};
@@ -93,9 +93,38 @@ impl Staging {
         self.add_step(step, name)
     }
 
+    /// Adds a file of the ledger. A new one belongs to the owner of the directory, whom one run as root would lock out
+    /// otherwise. It has no values, unlike the other new files, which stay private to their writer.
+    pub(super) fn add_state_file(&mut self, name: &Key, content: &[u8]) -> Result<(), Error> {
+        let path = self.root.join(relative(name));
+        if metadata(&path)?.is_some() {
+            return self.add_file(name, content);
+        }
+        self.write_state(content).map_err(|error| unwritable(&path, &error))?;
+        self.add_step(ADD, name)
+    }
+
+    fn write_state(&self, content: &[u8]) -> io::Result<()> {
+        let mut new = private_file::create(self.next_path())?;
+        new.write_all(content)?;
+        let directory = self.root.metadata()?;
+        // Only root may give a file away. Other users keep it.
+        fchown(&new, Some(directory.uid()), Some(directory.gid())).ok();
+        self.sync(&new, content)
+    }
+
+    /// Returns the place for the content of the next step.
+    fn next_path(&self) -> PathBuf {
+        self.scratch.path().join(self.steps.to_string())
+    }
+
+    fn sync(&self, new: &File, content: &[u8]) -> io::Result<()> {
+        if self.is_synced && !content.is_empty() { new.sync_all() } else { Ok(()) }
+    }
+
     /// Writes the new content for a path, and returns the step that puts it there.
     fn write(&self, path: &Path, old: Option<fs::Metadata>, content: &[u8]) -> io::Result<u8> {
-        let new_path = self.scratch.path().join(self.steps.to_string());
+        let new_path = self.next_path();
         let mut new = private_file::create(&new_path)?;
         new.write_all(content)?;
         let step = match old.map(|old| attributes::copy(path, &old, &new_path, &new)) {
@@ -115,9 +144,7 @@ impl Staging {
         if step == OVERWRITE {
             reserve(&open_in_place(path)?, content.len() as u64)?;
         }
-        if self.is_synced && !content.is_empty() {
-            new.sync_all()?;
-        }
+        self.sync(&new, content)?;
         Ok(step)
     }
 
@@ -281,6 +308,17 @@ fn remove_empty(directory: &Path) -> io::Result<()> {
 mod tests {
     use super::*;
     use crate::export::{DirectoryExport, FileRules, Ledger};
+
+    #[tokio::test]
+    async fn failed_lookup_of_a_parent_stops_before_the_replacement() {
+        let directory = tempfile::tempdir().unwrap();
+        let export = DirectoryExport::new(directory.path(), Vec::new(), FileRules::default());
+        let staging = Staging::new(&export.plan().unwrap(), false, || ()).await.unwrap();
+        staging.check_step(ADD, &"absent/a".into()).unwrap();
+        let too_long = format!("{}/a", "x".repeat(300));
+        let error = staging.check_step(ADD, &too_long.into()).unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::InvalidFilename);
+    }
 
     #[tokio::test]
     async fn next_process_has_all_old_or_all_new_files() {

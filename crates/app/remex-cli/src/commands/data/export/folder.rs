@@ -1,11 +1,10 @@
 //! [`Folder`]: delivers keys to a directory, once or in each pass of `--follow`.
 
 use std::collections::BTreeSet;
-use std::fs::File;
 use std::path::Path;
 use std::sync::Arc;
 
-use remex_model::Error;
+use remex_model::{Error, Key};
 use remex_ops::export::{
     DirectoryExport, DirectoryPlan, ExportedKey, FileChange, FileRules, Ledger, Pruning, Staging,
     preview,
@@ -21,7 +20,7 @@ use crate::commands::transfer::{Progress, blocking, confirm_prune, counted, loca
 use crate::commands::warnings;
 use crate::options::Globals;
 use crate::requester::Requester;
-use crate::terminal::exit::Failure;
+use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 
 #[derive(Debug)]
@@ -35,6 +34,12 @@ pub(super) struct Folder<'a> {
     progress: Progress,
     format: Format,
     has_delivered: bool,
+}
+
+/// The keys of one read: as files, and as the input of documents and templates.
+struct Collected {
+    files: DirectoryExport,
+    values: Values,
 }
 
 impl<'a> Folder<'a> {
@@ -78,13 +83,31 @@ impl<'a> Folder<'a> {
     }
 
     /// Locks the directory for a follower, and finishes the work of a killed one without waiting for the cluster.
-    pub(super) fn take_over(&self) -> Result<File, Failure> {
-        let lock = self.ledger.lock().map_err(local_failure)?;
+    pub(super) fn take_over(&mut self) -> Result<(), Failure> {
+        self.keep_lock()?;
         // The first pass repairs what remains.
         if let Err(error) = self.ledger.recover() {
             follow::show(&local_failure(error), self.globals);
         }
-        Ok(lock)
+        Ok(())
+    }
+
+    /// Makes sure that a follower has the lock, although its directory may have been deleted or replaced.
+    fn keep_lock(&mut self) -> Result<(), Failure> {
+        if self.options.follow {
+            self.ledger.lock().map_err(local_failure)?;
+        }
+        Ok(())
+    }
+
+    /// Refuses a plan for a directory that was replaced during the read or the check. It would lack the unchanged files.
+    fn refuse_replaced(&self) -> Result<(), Failure> {
+        if self.options.follow && !self.ledger.is_locked().map_err(local_failure)? {
+            let message =
+                format!("{} was removed or replaced during the delivery", self.root.display());
+            return Err(Failure::new(Exit::Failure, message));
+        }
+        Ok(())
     }
 
     fn rules(&self) -> Result<FileRules, Error> {
@@ -102,15 +125,19 @@ impl<'a> Folder<'a> {
         })
     }
 
-    /// Adds all files to an export, and returns their revision.
+    /// Returns all files, and their revision.
     async fn collect(
         &mut self,
         requester: &Requester<'_>,
-        files: &mut DirectoryExport,
-    ) -> Result<u64, Failure> {
+    ) -> Result<(DirectoryExport, u64), Failure> {
         let options = self.options;
-        let mut values = Values::new(options.prefixes());
-        let add = |layer, key: &ExportedKey| {
+        let rules = self.rules().map_err(local_failure)?;
+        let prefixes: Vec<Key> = options.prefixes().into_iter().map(Key::from).collect();
+        let begin = || Collected {
+            files: DirectoryExport::new(self.root, prefixes.clone(), rules.clone()),
+            values: Values::new(options.prefixes()),
+        };
+        let add = |Collected { files, values }: &mut Collected, layer, key: &ExportedKey| {
             if options.generates() {
                 values.add(layer, key)?;
             }
@@ -119,7 +146,8 @@ impl<'a> Folder<'a> {
             }
             Ok(())
         };
-        let revision = self.source.read(requester, add).await?;
+        let (Collected { mut files, values }, revision) =
+            self.source.read(requester, begin, add).await?;
         if let Some(Join { format, file: Some(name) }) = &options.join {
             files.add_generated(name, values.join(*format)?.into_bytes()).map_err(local_failure)?;
         }
@@ -129,7 +157,7 @@ impl<'a> Folder<'a> {
                 .add_generated(&template.output, template.render(&values).await?)
                 .map_err(local_failure)?;
         }
-        Ok(revision)
+        Ok((files, revision))
     }
 
     async fn check(&self, plan: &DirectoryPlan) -> Result<(), Failure> {
@@ -167,10 +195,8 @@ impl<'a> Folder<'a> {
 impl Receiver for Folder<'_> {
     async fn deliver(&mut self, requester: &Requester<'_>) -> Result<u64, Failure> {
         let options = self.options;
-        let prefixes = options.prefixes().iter().map(|prefix| prefix.as_str().into()).collect();
-        let mut files =
-            DirectoryExport::new(self.root, prefixes, self.rules().map_err(local_failure)?);
-        let revision = self.collect(requester, &mut files).await?;
+        self.keep_lock()?;
+        let (files, revision) = self.collect(requester).await?;
         // These warnings are about a later import.
         if !options.is_delivery() {
             warnings::print(&files.warnings());
@@ -187,6 +213,7 @@ impl Receiver for Folder<'_> {
                 confirm_prune(&what, plan.removed(), &summary::first_stale(&plan)?, self.globals)
                     .await?;
             }
+            self.refuse_replaced()?;
             self.replace(&plan, differs).await.map_err(local_failure)?;
         }
         if differs || !self.has_delivered {
@@ -208,6 +235,8 @@ impl Receiver for Folder<'_> {
         if self.options.dry_run || !self.ledger.needs_reload().map_err(local_failure)? {
             return Ok(());
         }
+        // The pending reload could be that of another follower.
+        self.keep_lock()?;
         hook::reload(command, self.options.command_timeout).await?;
         self.ledger.confirm_reload().map_err(local_failure)
     }

@@ -92,9 +92,9 @@ impl Export {
 
     async fn print_document(&self, join: &Join, globals: &Globals) -> Result<(), Failure> {
         let requester = Requester::open(globals)?;
-        let mut values = Values::new(self.prefixes());
         let mut source = Source::new(self, Progress::new(globals));
-        source.read(&requester, |layer, key| values.add(layer, key)).await?;
+        let begin = || Values::new(self.prefixes());
+        let (values, _revision) = source.read(&requester, begin, Values::add).await?;
         output::write(values.join(join.format)?.as_bytes())
     }
 
@@ -124,7 +124,7 @@ impl Export {
             target.display().to_string(),
             globals,
         )?;
-        let _lock = folder.take_over()?;
+        folder.take_over()?;
         // Dropping the loop deletes its temporary files, and ends its command.
         let signal = tokio::select! {
             signal = signals.next() => Some(signal),

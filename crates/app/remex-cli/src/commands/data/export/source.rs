@@ -7,6 +7,7 @@ use remex_ops::side_effects::{SideEffects, ends_within_name, is_marker};
 
 use super::arguments::Export;
 use crate::commands::data::follow::layers::{Layer, Layers};
+use crate::commands::data::follow::order::ReadOrder;
 use crate::commands::transfer::{Progress, local_failure};
 use crate::commands::{selection, warnings};
 use crate::requester::Requester;
@@ -19,23 +20,53 @@ pub(super) struct Source<'a> {
     layers: Layers,
 }
 
+/// What one read of all prefixes has found.
+struct Reading {
+    revision: u64,
+    layers: Vec<Layer>,
+}
+
 impl<'a> Source<'a> {
     pub(super) fn new(options: &'a Export, progress: Progress) -> Self {
         Self { options, progress, layers: Layers::default() }
     }
 
-    /// Passes the keys of all prefixes to `add`, each with the position of its prefix. Returns their common revision.
-    pub(super) async fn read(
+    /// Passes the keys of all prefixes to `add`, each with the position of its prefix. Each attempt fills a new collection
+    /// from `begin`. Returns the complete one, and the revision of its keys.
+    pub(super) async fn read<C>(
         &mut self,
         requester: &Requester<'_>,
+        begin: impl Fn() -> C,
+        add: impl Fn(&mut C, usize, &ExportedKey) -> Result<(), Failure>,
+    ) -> Result<(C, u64), Failure> {
+        let mut order = ReadOrder::default();
+        let (collection, reading) = loop {
+            let mut collection = begin();
+            let collect = |position, key: &ExportedKey| add(&mut collection, position, key);
+            match self.read_prefixes(requester, &mut order, collect).await {
+                Ok(reading) => break (collection, reading),
+                Err(failure) => order.prepare_retry(failure)?,
+            }
+        };
+        if self.options.is_delivery() {
+            self.layers.accept(&self.options.prefixes(), reading.layers, requester.globals)?;
+        }
+        Ok((collection, reading.revision))
+    }
+
+    async fn read_prefixes(
+        &self,
+        requester: &Requester<'_>,
+        order: &mut ReadOrder,
         mut add: impl FnMut(usize, &ExportedKey) -> Result<(), Failure>,
-    ) -> Result<u64, Failure> {
+    ) -> Result<Reading, Failure> {
         let is_delivery = self.options.is_delivery();
         let prefixes = self.options.prefixes();
         let mut revision = None;
-        let mut found = Vec::new();
-        for (position, prefix) in prefixes.iter().enumerate() {
-            let mut layer = Layer::default();
+        let mut layers = vec![Layer::default(); prefixes.len()];
+        for position in order.positions(prefixes.len()) {
+            let prefix = &prefixes[position];
+            let layer = &mut layers[position];
             let add_lines = |lines: &[u8]| {
                 for line in lines.split_inclusive(|byte| *byte == b'\n') {
                     let exported = ExportedKey::parse(line).map_err(local_failure)?;
@@ -50,12 +81,8 @@ impl<'a> Source<'a> {
             };
             let at = revision.map(Moment::Revision).or(self.options.at);
             revision = Some(self.receive(requester, prefix, at, add_lines).await?.revision);
-            found.push(layer);
         }
-        if is_delivery {
-            self.layers.accept(&prefixes, found, requester.globals)?;
-        }
-        Ok(revision.expect("an export has at least one prefix"))
+        Ok(Reading { revision: revision.expect("an export has at least one prefix"), layers })
     }
 
     /// Passes all lines of one prefix to `write`, and returns the ended stream.

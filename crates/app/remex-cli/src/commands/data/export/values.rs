@@ -18,15 +18,17 @@ pub(super) struct Values {
     pub(super) prefixes: Vec<String>,
     /// The values, under their keys without the prefix.
     pub(super) by_name: BTreeMap<String, Value>,
+    /// The position of the prefix from which each value comes. The prefixes can arrive in any order.
+    layers: BTreeMap<String, usize>,
     bytes: usize,
 }
 
 impl Values {
     pub(super) fn new(prefixes: Vec<String>) -> Self {
-        Self { prefixes, by_name: BTreeMap::new(), bytes: 0 }
+        Self { prefixes, by_name: BTreeMap::new(), layers: BTreeMap::new(), bytes: 0 }
     }
 
-    /// Adds a key of the prefix at position `layer`. It overrides an earlier key with the same name.
+    /// Adds a key of the prefix at position `layer`. It overrides the key with the same name of an earlier prefix.
     pub(super) fn add(&mut self, layer: usize, exported: &ExportedKey) -> Result<(), Failure> {
         if exported.is_lock() {
             return Ok(());
@@ -48,7 +50,10 @@ impl Values {
             return Err(Failure::usage(message)
                 .hint("use a longer prefix; to find large keys: remex tree --size"));
         }
-        self.by_name.insert(name.to_owned(), exported.value.clone());
+        if self.layers.get(name).is_none_or(|other| *other < layer) {
+            self.layers.insert(name.to_owned(), layer);
+            self.by_name.insert(name.to_owned(), exported.value.clone());
+        }
         Ok(())
     }
 

@@ -6,6 +6,7 @@
 //! own: the next pass delivers the current state. No failure ends the loop.
 
 pub(super) mod layers;
+pub(super) mod order;
 mod report;
 
 use std::convert::Infallible;

@@ -9,6 +9,7 @@ use remex_ops::side_effects::{SideEffects, is_lock, is_marker};
 
 use super::arguments::Run;
 use crate::commands::data::follow::layers::{Layer, Layers};
+use crate::commands::data::follow::order::ReadOrder;
 use crate::commands::warnings;
 use crate::options::Globals;
 use crate::requester::Requester;
@@ -77,7 +78,13 @@ struct Reading {
     /// The first page sets it.
     revision: Option<u64>,
     bytes: usize,
-    layers: Vec<Layer>,
+    /// The keys of each prefix, under its position in the options.
+    by_position: BTreeMap<usize, PrefixKeys>,
+}
+
+struct PrefixKeys {
+    variables: BTreeMap<String, Variable>,
+    has_marker: bool,
 }
 
 impl<'a> Reader<'a> {
@@ -87,10 +94,18 @@ impl<'a> Reader<'a> {
 
     pub(super) async fn read(&mut self, requester: &Requester<'_>) -> Result<Variables, Failure> {
         let options = self.options;
-        let mut reading = Reading::default();
+        let mut order = ReadOrder::default();
+        let reading = loop {
+            match self.read_prefixes(requester, &mut order).await {
+                Ok(reading) => break reading,
+                Err(failure) => order.prepare_retry(failure)?,
+            }
+        };
         let mut by_name = BTreeMap::new();
-        for prefix in &options.prefix {
-            let found = self.read_prefix(requester, prefix, &mut reading).await?;
+        let mut layers = Vec::new();
+        for (prefix, keys) in options.prefix.iter().zip(reading.by_position.into_values()) {
+            let found = keys.variables;
+            layers.push(Layer { keys: found.len(), has_marker: keys.has_marker });
             if found.is_empty() && !options.is_strict() {
                 requester.globals.note(&format!("no key starts with `{prefix}`"));
             }
@@ -109,9 +124,23 @@ impl<'a> Reader<'a> {
             by_name.extend(found);
         }
         if options.is_strict() {
-            self.layers.accept(&options.prefix, reading.layers, requester.globals)?;
+            self.layers.accept(&options.prefix, layers, requester.globals)?;
         }
         Ok(Variables { revision: reading.revision.expect("clap requires a prefix"), by_name })
+    }
+
+    async fn read_prefixes(
+        &self,
+        requester: &Requester<'_>,
+        order: &mut ReadOrder,
+    ) -> Result<Reading, Failure> {
+        let prefixes = &self.options.prefix;
+        let mut reading = Reading::default();
+        for position in order.positions(prefixes.len()) {
+            let keys = self.read_prefix(requester, &prefixes[position], &mut reading).await?;
+            reading.by_position.insert(position, keys);
+        }
+        Ok(reading)
     }
 
     async fn read_prefix(
@@ -119,7 +148,7 @@ impl<'a> Reader<'a> {
         requester: &Requester<'_>,
         prefix: &str,
         reading: &mut Reading,
-    ) -> Result<BTreeMap<String, Variable>, Failure> {
+    ) -> Result<PrefixKeys, Failure> {
         let mut variables = BTreeMap::<String, Variable>::new();
         let mut has_marker = false;
         let mut list = List {
@@ -161,8 +190,7 @@ impl<'a> Reader<'a> {
             }
             list.cursor = page.next;
             if list.cursor.is_none() {
-                reading.layers.push(Layer { keys: variables.len(), has_marker });
-                return Ok(variables);
+                return Ok(PrefixKeys { variables, has_marker });
             }
         }
     }

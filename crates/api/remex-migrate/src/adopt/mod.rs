@@ -18,7 +18,7 @@
 //! | `rehearse` | `--check` and `--prepare`: the same conversion, while etcd may still run |
 //! | `convert`, `tables` | convert the keys, and the leases and accounts, for both |
 //! | `compare` | reads the result of a rehearsal back |
-//! | `peer_hashes` | compares the running members of etcd in a rehearsal |
+//! | `peer_hashes`, `peer_http` | compare the running members of etcd in a rehearsal |
 //! | `outdated` | makes sure that neither store serves data that the other one has superseded |
 //!
 //! Invariant: the content of `member/` never changes, so the operator can go back to etcd.
@@ -27,8 +27,10 @@ mod agreement;
 mod compare;
 mod convert;
 mod majority;
+mod mount;
 mod outdated;
 mod peer_hashes;
+mod peer_http;
 mod progress;
 mod rehearse;
 mod round;
@@ -62,8 +64,8 @@ const LOG_TARGET: &str = "remex::server::adopt";
 /// The folder of Remex in the data directory of etcd, and in its `--wal-dir`.
 pub const FOLDER: &str = "remex";
 
-const DATABASE: &str = "member/snap/db";
-const LOG: &str = "member/wal";
+pub(crate) const DATABASE: &str = "member/snap/db";
+pub(crate) const LOG: &str = "member/wal";
 
 /// The remedy for missing files of etcd.
 const SAME_DIRECTORIES: &str =
@@ -160,6 +162,7 @@ impl Adoption {
             return Ok(Start { lock, swap: None });
         }
         self.check_vacant()?;
+        self.check_volume()?;
         tracing::info!(target: LOG_TARGET, path = %self.data_dir.display(), "reading the data of etcd");
         let this = self.clone();
         let reading = tokio::task::spawn_blocking(move || this.read());
@@ -218,6 +221,19 @@ impl Adoption {
             )));
         }
         Err(self.refuse(format!("the folder {name} has other files")).remedy("move it away"))
+    }
+
+    /// Checks that the folder of Remex will be on the volume of etcd's files. Beside it, a container keeps nothing.
+    fn check_volume(&self) -> Result<(), Failure> {
+        let member = self.data_dir.join("member");
+        self.check_readable(&member)?;
+        if mount::is_same(&self.data_dir, &member).map_err(|error| self.unreadable(error))? {
+            return Ok(());
+        }
+        let cause = "the folder member is on a volume of its own, but Remex would write beside it";
+        Err(self.refuse(cause).remedy(
+            "keep the files in a folder member on that volume, and use its parent there as --data-dir",
+        ))
     }
 
     /// Checks the access to a file or a folder of etcd, so that a wrong owner is never reported as damage.

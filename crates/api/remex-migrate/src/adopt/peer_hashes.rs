@@ -4,24 +4,20 @@
 //! the keys and their history, but no leases or accounts. It is comparable only between members with the same compaction.
 
 use std::io;
+use std::net::SocketAddr;
 use std::time::Duration;
 
+use remex::Config;
 use remex::offline::adoption::Origin;
 use remex_model::{ClusterId, Member, MemberRole};
-use remex_tls::{NodeTls, Stream, connect_tcp};
+use remex_tls::NodeTls;
 use serde_json::Value;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 
+use super::peer_http::{self, Response};
 use super::progress::Progress;
-
-/// Time limit for one hash, for which etcd reads its whole database.
-const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Time for the other members to apply the revision that this one has.
 const APPLY_TIME: Duration = Duration::from_millis(300);
-
-const RESPONSE_BYTES_MAX: u64 = 64 * 1024;
 
 /// Asks for the hash at the current revision.
 const CURRENT: i64 = 0;
@@ -60,17 +56,21 @@ struct EtcdHash {
 struct Peers<'a> {
     cluster: ClusterId,
     tls: Option<&'a NodeTls>,
+    /// The peer port of this member.
+    listen: SocketAddr,
 }
 
 /// Compares this member with all others. Blocks the thread.
 pub(super) fn compare(
     origin: &Origin,
-    tls: Option<&NodeTls>,
+    node: &Config,
     progress: &Progress,
 ) -> io::Result<PeerReport> {
     progress.say("asking the members of etcd for the hashes of their keys");
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(Peers { cluster: origin.cluster, tls }.compare(origin, progress))
+    let tls = node.security.tls.as_deref();
+    let peers = Peers { cluster: origin.cluster, tls, listen: node.peer_listen };
+    runtime.block_on(peers.compare(origin, progress))
 }
 
 impl Peers<'_> {
@@ -124,6 +124,7 @@ impl Peers<'_> {
     }
 
     async fn has_same_hash(&self, member: &Member, own: &EtcdHash) -> io::Result<bool> {
+        self.check_elsewhere(member).await?;
         // etcd refuses the number of the revision at which it has compacted, even if that is its current one.
         let wanted = if own.revision > own.compacted { own.revision } else { CURRENT };
         let other = self.fetch(member, wanted).await?;
@@ -131,6 +132,20 @@ impl Peers<'_> {
             return Err(io::Error::other("its history begins or ends at another revision"));
         }
         Ok(other.value == own.value)
+    }
+
+    /// Fails if the address of another member leads to this one. A hash does not name its member, so the two would seem to agree.
+    async fn check_elsewhere(&self, member: &Member) -> io::Result<()> {
+        // The request reports a name without an address.
+        let targets = remex_tls::dns::resolve(&member.peer_address).await.unwrap_or_default();
+        if !targets.iter().any(|target| leads_to(*target, self.listen)) {
+            return Ok(());
+        }
+        let text = format!(
+            "that address leads to this member (to correct it: etcdctl member update {} --peer-urls URL)",
+            member.id
+        );
+        Err(io::Error::new(io::ErrorKind::NotConnected, text))
     }
 
     async fn fetch(&self, member: &Member, revision: i64) -> io::Result<EtcdHash> {
@@ -147,8 +162,7 @@ impl Peers<'_> {
         }
         // An error about the revision has no header with the cluster.
         let members = self.get(member, "/members", "").await?.unwrap_or_default();
-        let cluster = Response::parse(&members).and_then(|response| response.cluster);
-        if cluster.is_some_and(|cluster| cluster != self.cluster.get()) {
+        if members.cluster.is_some_and(|cluster| cluster != self.cluster) {
             return Err(io::Error::new(
                 io::ErrorKind::NotConnected,
                 "it runs an etcd of another cluster",
@@ -157,34 +171,15 @@ impl Peers<'_> {
         Err(io::Error::other("it lacks the revision, or does not run etcd"))
     }
 
-    /// Returns `None` if the response takes too long.
-    async fn get(&self, member: &Member, path: &str, body: &str) -> io::Result<Option<Vec<u8>>> {
-        let socket = connect(&member.peer_address).await;
-        let socket = socket.map_err(|error| io::Error::new(io::ErrorKind::NotConnected, error))?;
-        tokio::time::timeout(TIMEOUT, self.send(socket, path, body)).await.ok().transpose()
+    async fn get(&self, member: &Member, path: &str, body: &str) -> io::Result<Option<Response>> {
+        peer_http::get(&member.peer_address, self.tls, path, body).await
     }
 
-    async fn send(&self, socket: TcpStream, path: &str, body: &str) -> io::Result<Vec<u8>> {
-        let mut stream: Stream = match self.tls {
-            Some(tls) => tls.connect_peer(socket).await?.0,
-            None => socket.into(),
-        };
-        // In HTTP/1.0, the response has no chunks.
-        let request =
-            format!("GET {path} HTTP/1.0\r\nContent-Length: {}\r\n\r\n{body}", body.len());
-        stream.write_all(request.as_bytes()).await?;
-        stream.flush().await?;
-        let mut response = Vec::new();
-        let mut stream = stream.take(RESPONSE_BYTES_MAX);
-        // etcd can keep the connection open for seconds after its response.
-        while !is_complete(&response) && stream.read_buf(&mut response).await? > 0 {}
-        Ok(response)
-    }
-
-    fn parse(&self, response: &[u8], wanted: i64) -> Option<EtcdHash> {
-        let response =
-            Response::parse(response).filter(|it| it.cluster == Some(self.cluster.get()))?;
-        let body: Value = serde_json::from_slice(response.body).ok()?;
+    fn parse(&self, response: &Response, wanted: i64) -> Option<EtcdHash> {
+        if response.cluster != Some(self.cluster) {
+            return None;
+        }
+        let body: Value = serde_json::from_slice(&response.body).ok()?;
         let current = body["header"]["revision"].as_i64()?;
         Some(EtcdHash {
             revision: if wanted == CURRENT { current } else { wanted },
@@ -195,36 +190,24 @@ impl Peers<'_> {
     }
 }
 
-async fn connect(address: &str) -> io::Result<TcpStream> {
-    let addresses = remex_tls::dns::resolve(address).await?;
-    tokio::time::timeout(TIMEOUT, connect_tcp(&*addresses)).await?
+fn leads_to(target: SocketAddr, listen: SocketAddr) -> bool {
+    let is_local = target.ip().is_loopback() || target.ip().is_unspecified();
+    target == listen || (is_local && listen.ip().is_unspecified() && target.port() == listen.port())
 }
 
-/// Returns whether a response has as long a body as it announces.
-fn is_complete(response: &[u8]) -> bool {
-    Response::parse(response).is_some_and(|it| it.announced_bytes == Some(it.body.len() as u64))
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-struct Response<'a> {
-    cluster: Option<u64>,
-    announced_bytes: Option<u64>,
-    body: &'a [u8],
-}
-
-impl<'a> Response<'a> {
-    fn parse(bytes: &'a [u8]) -> Option<Self> {
-        let mut headers = [httparse::EMPTY_HEADER; 32];
-        let mut head = httparse::Response::new(&mut headers);
-        let Ok(httparse::Status::Complete(head_bytes)) = head.parse(bytes) else { return None };
-        let number = |name, radix| {
-            let header =
-                head.headers.iter().find(|header| header.name.eq_ignore_ascii_case(name))?;
-            u64::from_str_radix(str::from_utf8(header.value).ok()?, radix).ok()
-        };
-        Some(Self {
-            cluster: number("x-etcd-cluster-id", 16),
-            announced_bytes: number("content-length", 10),
-            body: bytes.get(head_bytes..)?,
-        })
+    #[test]
+    fn loopback_leads_to_a_listener_on_all_addresses() {
+        for (target, listen, expected) in [
+            ("127.0.0.1:2380", "0.0.0.0:2380", true),
+            ("127.0.0.1:2381", "0.0.0.0:2380", false),
+            ("127.0.0.1:2380", "127.0.0.2:2380", false),
+            ("10.0.0.1:2380", "0.0.0.0:2380", false),
+        ] {
+            assert_eq!(leads_to(target.parse().unwrap(), listen.parse().unwrap()), expected);
+        }
     }
 }

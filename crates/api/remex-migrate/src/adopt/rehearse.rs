@@ -11,6 +11,7 @@
 
 use std::fs::{self, Permissions, TryLockError};
 use std::io;
+use std::net::{SocketAddr, TcpListener};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -25,7 +26,7 @@ use remex_model::{MemberRole, Revision};
 
 use super::convert::Converter;
 use super::progress::Progress;
-use super::{Adoption, DATABASE, FOLDER, Found, agreement, compare, peer_hashes};
+use super::{Adoption, DATABASE, FOLDER, Found, SAME_DIRECTORIES, agreement, compare, peer_hashes};
 use crate::Failure;
 use crate::import::{EtcdMember, EtcdSnapshot};
 
@@ -37,6 +38,9 @@ const PAUSE: Duration = Duration::from_millis(500);
 
 const SKIPPED_ENTRY: &str = "the log has a request whose effect only etcd knows, and this run has \
     taken it for refused; the swap does not, so write any key before you stop etcd";
+
+const STRICTER_ACCESS: &str = "with users, Remex is stricter than early releases of etcd: a compaction \
+    needs the role root, and leases, alarms and the status need a login";
 
 /// What happens to the converted data.
 // Exhaustive: the data either stays or does not.
@@ -54,6 +58,7 @@ struct Source {
     etcd: EtcdSnapshot,
     /// The first lines of the report: the members, and what will get lost.
     lines: Vec<String>,
+    is_running: bool,
 }
 
 /// The work of one rehearsal.
@@ -83,6 +88,7 @@ impl Adoption {
             )]);
         }
         self.check_vacant()?;
+        self.check_volume()?;
         let node = self.first_config(node);
         let run = Run { adoption: self, node, accepts_account_loss, progress };
         match kind {
@@ -112,7 +118,7 @@ impl Run<'_> {
         builder.prefix("remex-check-").permissions(Permissions::from_mode(0o700));
         let folder = Temporary::create(|| builder.tempdir()).map_err(|error| unusable(&error))?;
 
-        let Source { origin, etcd, mut lines } = self.read(folder.path(), &failed)?;
+        let Source { origin, etcd, mut lines, .. } = self.read(folder.path(), &failed)?;
         let started = Instant::now();
         let converted = self.convert(&folder.path().join("engine"), &etcd).map_err(failed)?;
         let seconds = started.elapsed().as_secs() + 1;
@@ -168,7 +174,14 @@ impl Run<'_> {
     }
 
     fn prepare_engine(&self, engine: &Path, source: Source) -> Result<Vec<String>, Failure> {
-        let Source { origin, etcd, mut lines } = source;
+        let Source { origin, etcd, mut lines, is_running } = source;
+        let listen = self.node.peer_listen;
+        if !is_running && is_in_use(listen) {
+            let cause = format!(
+                "it may be an old copy, because no etcd has opened it although {listen} is in use"
+            );
+            return Err(self.adoption.refuse(cause).remedy(SAME_DIRECTORIES));
+        }
         let failed = |error: io::Error| self.adoption.not_converted(&error);
         let converted = self.convert(engine, &etcd).map_err(failed)?;
         let conversion = self.compare(converted, &etcd, &origin)?;
@@ -224,6 +237,9 @@ impl Run<'_> {
         if let Some(loss) = loss {
             lines.push(loss.to_owned());
         }
+        if etcd.needs_authentication() {
+            lines.push(STRICTER_ACCESS.to_owned());
+        }
         if etcd.has_skipped_entry {
             lines.push(SKIPPED_ENTRY.to_owned());
         }
@@ -231,22 +247,22 @@ impl Run<'_> {
         adoption.check_state(&etcd, &self.node)?;
         lines.extend(self.check_certificate(&origin)?);
         lines.extend(self.compare_members(&origin, is_running)?);
-        Ok(Source { origin, etcd, lines })
+        Ok(Source { origin, etcd, lines, is_running })
     }
 
     /// Fails if this member seems to have wrong data, or cannot reach a voter. Returns lines that say what was compared.
     fn compare_members(&self, origin: &Origin, is_running: bool) -> Result<Vec<String>, Failure> {
-        if origin.members.len() == 1 {
-            return Ok(vec!["etcd has no other member to compare the data with".to_owned()]);
-        }
         // The directory may also be a copy, whose check must not contact the real cluster.
         if !is_running {
             return Ok(vec![
                 "etcd does not run here, so only the swap will compare the members".to_owned(),
             ]);
         }
-        let compared =
-            peer_hashes::compare(origin, self.node.security.tls.as_deref(), &self.progress);
+        if origin.members.len() == 1 {
+            return Ok(vec!["etcd has no other member to compare the data with".to_owned()]);
+        }
+        self.check_peer_port(origin)?;
+        let compared = peer_hashes::compare(origin, &self.node, &self.progress);
         let mut report = compared.map_err(|error| self.adoption.not_converted(&error))?;
         if !report.unreachable.is_empty() {
             return Err(self.adoption.refuse(report.unreachable.join(", and ")).remedy(
@@ -265,6 +281,24 @@ impl Run<'_> {
             .lines
             .push("only the swap will compare the leases and accounts of the members".to_owned());
         Ok(report.lines)
+    }
+
+    /// Fails if the running etcd listens on the port of its peer URL, and not on that of the options. Different ports alone prove
+    /// nothing, because a proxy or NAT may lead from one to the other.
+    fn check_peer_port(&self, origin: &Origin) -> Result<(), Failure> {
+        let own = origin.members.iter().find(|(member, _)| member.id == origin.id);
+        let parts = own.and_then(|(member, _)| member.peer_address.rsplit_once(':'));
+        let Some(port) = parts.and_then(|(_, port)| port.parse::<u16>().ok()) else {
+            return Ok(());
+        };
+        let listen = self.node.peer_listen;
+        if port == listen.port() || is_in_use(listen) || !is_in_use((listen.ip(), port).into()) {
+            return Ok(());
+        }
+        let cause = format!(
+            "the other members connect to the port {port}, but this node would listen on {listen}"
+        );
+        Err(self.adoption.refuse(cause).remedy("use the same --listen-peer-urls as etcd"))
     }
 
     /// Reads the files of a running etcd, in up to [`ATTEMPTS`] attempts.
@@ -367,6 +401,10 @@ impl Run<'_> {
         }
         Ok(lines)
     }
+}
+
+fn is_in_use(address: SocketAddr) -> bool {
+    TcpListener::bind(address).is_err_and(|error| error.kind() == io::ErrorKind::AddrInUse)
 }
 
 fn describe_result(conversion: &Conversion, etcd: &EtcdSnapshot) -> String {

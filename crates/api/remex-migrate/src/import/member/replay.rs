@@ -105,7 +105,8 @@ impl<'a> Replay<'a> {
         }
         // etcd has found that its members have different data, so this one may be wrong.
         if self.has_alarm(alarm_type::CORRUPT) {
-            return Err(io::Error::other(
+            return Err(io::Error::new(
+                io::ErrorKind::InvalidData,
                 "etcd has raised the alarm CORRUPT; replace the member that `etcdctl alarm list` \
                  names, and run `etcdctl alarm disarm`",
             ));

@@ -69,7 +69,9 @@ pub struct Link {
     /// Counts for all connections of the link.
     pub(super) traffic: Traffic,
     /// The size of a request that the connection can carry in time.
-    pub(super) step_bytes: usize,
+    timely_bytes: usize,
+    /// The limit that Remex has last reported.
+    pub(super) request_bytes_max: usize,
 }
 
 impl Link {
@@ -101,7 +103,8 @@ impl Link {
             client: None,
             in_process: None,
             traffic: Traffic::default(),
-            step_bytes: STEP_BYTES_MIN,
+            timely_bytes: STEP_BYTES_MIN,
+            request_bytes_max: usize::MAX,
         }
     }
 
@@ -110,7 +113,7 @@ impl Link {
         let in_process = Some(InProcess::new(service, admin));
         Self {
             in_process,
-            step_bytes: STEP_BYTES_MAX,
+            timely_bytes: STEP_BYTES_MAX,
             ..Self::unconnected(Vec::new(), Credentials::None)
         }
     }
@@ -162,11 +165,16 @@ impl Link {
         }
     }
 
+    /// Returns the size for the next request with several changes.
+    pub(super) fn step_bytes(&self) -> usize {
+        self.timely_bytes.min(self.request_bytes_max)
+    }
+
     fn fit_steps(&mut self, request_bytes: usize, took: Duration) {
         if took > 2 * STEP_TIME {
-            self.step_bytes = STEP_BYTES_MIN.max(self.step_bytes / 2);
-        } else if took < STEP_TIME && 2 * request_bytes > self.step_bytes {
-            self.step_bytes = STEP_BYTES_MAX.min(2 * request_bytes);
+            self.timely_bytes = STEP_BYTES_MIN.max(self.timely_bytes / 2);
+        } else if took < STEP_TIME && 2 * request_bytes > self.timely_bytes {
+            self.timely_bytes = STEP_BYTES_MAX.min(2 * request_bytes);
         }
     }
 

@@ -3,15 +3,16 @@
 //! An import for a move begins with a snapshot of etcd, because only a snapshot has the keys, the leases and the password hashes at
 //! one revision. The import from a running etcd then follows its changes.
 //!
-//! - `bolt`, `snapshot`, `accounts`: read a file of etcd. `member` reads a whole data directory, with its log.
+//! - `bolt`, `snapshot`, `accounts`: read a file of etcd. `member` and `directory` read a whole data directory, with its log.
 //! - `kept`: which users, roles and permissions Remex can keep.
-//! - `link`: the connections. `target`, `users`: the writes to Remex. `source`: the requests to a running etcd.
+//! - `link`: the connections. `target`, `steps`, `users`: the writes to Remex. `source`: the requests to a running etcd.
 //! - `follower`: repeats its changes. `mirror`: a target that stores its position, and so continues after any failure.
 //!
 //! Missing: the history before the snapshot.
 
 pub(crate) mod accounts;
 pub(crate) mod bolt;
+mod directory;
 mod follower;
 mod kept;
 mod link;
@@ -19,6 +20,7 @@ mod member;
 mod mirror;
 pub(crate) mod snapshot;
 mod source;
+mod steps;
 mod target;
 mod users;
 
@@ -28,7 +30,8 @@ use remex_etcd::proto::method::{AUTH_ENABLE, PREPARE_IMPORT, SNAPSHOT};
 use remex_etcd::proto::{Empty, PrepareImportRequest};
 use remex_etcd::{Code, Status};
 
-use self::accounts::Accounts;
+use self::accounts::{Accounts, ROOT};
+pub use self::directory::read_with_log;
 use self::follower::Follower;
 pub use self::kept::KeptAccounts;
 pub use self::link::{Credentials, Link};
@@ -112,6 +115,8 @@ pub enum Progress {
     Following { revision: i64, behind: i64 },
     /// It copies all keys again, because etcd has compacted the next changes.
     Compacted,
+    /// It copies all keys again, because etcd would have to load too many missed changes.
+    FarBehind,
     /// It has read some keys of etcd, to copy them or to compare them with those of Remex.
     Reading { keys: u64, total: u64 },
     /// It has copied all keys again, and the revisions between these two are missing.
@@ -227,6 +232,27 @@ impl Importer {
 }
 
 impl EtcdSnapshot {
+    /// Returns what the operator must know about an import of this data.
+    pub fn list_warnings(&self) -> Vec<&'static str> {
+        let mut warnings = Vec::new();
+        // This is no error, because a snapshot of a healthy member is the remedy for the alarm.
+        if self.has_corruption_alarm {
+            warnings.push(
+                "etcd has raised the alarm CORRUPT, so this data is wrong if it comes from the \
+                 member that `etcdctl alarm list` names",
+            );
+        }
+        let users = self.accounts.users.iter();
+        let mut roots = users.filter(|user| user.roles.iter().any(|role| role == ROOT.as_bytes()));
+        if self.accounts.is_enabled && roots.all(|user| user.password.is_empty()) {
+            warnings.push(
+                "no user of etcd with the role root has a password; without a client certificate, \
+                 get a token with `remex auth recover`",
+            );
+        }
+        warnings
+    }
+
     /// Returns whether etcd has enabled users.
     pub fn needs_authentication(&self) -> bool {
         self.accounts.is_enabled

@@ -6,20 +6,18 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use prost::Message;
 use remex_etcd::proto::method::{COMPACT, IMPORT, LEASE_LEASES, PREPARE_IMPORT};
 use remex_etcd::proto::{
-    CompactionRequest, Empty, ImportRequest, KeyValue, LeaseTimeToLiveResponse, MirrorReport,
-    PrepareImportRequest,
+    CompactionRequest, Empty, ImportRequest, KeyValue, MirrorReport, PrepareImportRequest,
 };
 use remex_etcd::{Code, Status};
-use remex_model::Import;
 use tokio::time::Instant;
 
 use super::follower::{Destination, Follower, check_keys};
 use super::link::Link;
 use super::snapshot::{EtcdSnapshot, TTL_MIN_S};
 use super::source::ChangeStream;
+use super::steps::{Changes, explain_size, write_leases};
 use super::{Error, Progress};
 
 /// During the import, a lease lives this much longer than its time to live. Only etcd decides when it ends, unless the
@@ -28,12 +26,6 @@ const HOLD_S: i64 = 120;
 
 /// Interval at which the import extends all leases.
 const EXTENSION_INTERVAL: Duration = Duration::from_secs(20);
-
-/// Maximum size of an encoded lease.
-const LEASE_BYTES_MAX: usize = 32;
-
-/// Size of the fields of a request apart from its changes.
-const REQUEST_FIELDS_BYTES: usize = 64;
 
 #[derive(Debug)]
 pub(super) struct Target {
@@ -50,7 +42,6 @@ pub(super) struct Target {
     pub(super) position: i64,
     /// The revision that Remex has if no other client has written since the copy.
     own_revision: i64,
-    request_bytes_max: usize,
     extended: Instant,
 }
 
@@ -65,7 +56,6 @@ impl Target {
             snapshot_revision: 0,
             position: 0,
             own_revision: 0,
-            request_bytes_max: 0,
             extended,
         }
     }
@@ -82,7 +72,8 @@ impl Target {
         }
         let request = PrepareImportRequest { replace, ..snapshot.needs() };
         let prepared = self.link.call(PREPARE_IMPORT, &request).await.map_err(Error::Target)?;
-        self.request_bytes_max = usize::try_from(prepared.request_bytes_max).unwrap_or(usize::MAX);
+        self.link.request_bytes_max =
+            usize::try_from(prepared.request_bytes_max).unwrap_or(usize::MAX);
         // Clients of the cluster must notice the copy, so it needs a revision that they have not seen.
         let is_new = prepared.revision == 1;
         let revision = snapshot.revision.max(prepared.revision + i64::from(!is_new));
@@ -135,7 +126,7 @@ impl Target {
         let mut step = Changes::default();
         for key in keys {
             let change = snapshot.last_change_of(key).map_err(Error::File)?;
-            if !step.has_space(std::slice::from_ref(&change), self.request_bytes_max) {
+            if !step.has_space(std::slice::from_ref(&change), self.link.request_bytes_max) {
                 return Ok(None);
             }
             step.push(&change);
@@ -157,7 +148,7 @@ impl Target {
             if record.mod_revision > revision {
                 continue;
             }
-            if !step.has_space(std::slice::from_ref(&record), self.step_bytes()) {
+            if !step.has_space(std::slice::from_ref(&record), self.link.step_bytes()) {
                 // The store could take the step that raises its revision for all changes of that revision.
                 if self.revision < revision {
                     self.write_changes(&mut Changes::default(), revision, true).await?;
@@ -185,7 +176,7 @@ impl Target {
         let listed = self.link.call(LEASE_LEASES, &Empty {}).await.map_err(Error::Target)?;
         let others = listed.leases.iter().filter(|lease| !self.leases.contains_key(&lease.id));
         let others: Vec<_> = others.map(|lease| (lease.id, TTL_MIN_S)).collect();
-        self.write_leases(&others, None).await
+        write_leases(self, &others, None).await
     }
 
     /// Extends all leases if that is due.
@@ -211,19 +202,7 @@ impl Target {
     async fn write_all_leases(&mut self, hold_s: i64) -> Result<(), Error> {
         self.extended = Instant::now();
         let leases: Vec<_> = self.leases.iter().map(|(id, ttl)| (*id, *ttl)).collect();
-        self.write_leases(&leases, Some(hold_s)).await
-    }
-
-    /// Without `hold_s`, the leases end at once.
-    async fn write_leases(
-        &mut self,
-        leases: &[(i64, i64)],
-        hold_s: Option<i64>,
-    ) -> Result<(), Error> {
-        for leases in encode_lease_steps(leases, hold_s, self.step_bytes()) {
-            self.write(ImportRequest { leases, ..ImportRequest::default() }).await?;
-        }
-        Ok(())
+        write_leases(self, &leases, Some(hold_s)).await
     }
 
     async fn write_changes(
@@ -240,7 +219,8 @@ impl Target {
             ..ImportRequest::default()
         };
         let result = self.write(request).await;
-        result.map_err(|error| explain_size(error, largest_bytes, self.request_bytes_max as u64))
+        result
+            .map_err(|error| explain_size(error, largest_bytes, self.link.request_bytes_max as u64))
     }
 
     async fn write(&mut self, mut request: ImportRequest) -> Result<(), Error> {
@@ -248,10 +228,6 @@ impl Target {
         let response = self.link.call(IMPORT, &request).await.map_err(Error::Target)?;
         self.revision = response.header.unwrap_or_default().revision;
         Ok(())
-    }
-
-    fn step_bytes(&self) -> usize {
-        self.link.step_bytes.min(self.request_bytes_max)
     }
 }
 
@@ -320,12 +296,12 @@ impl Destination for Target {
     async fn repeat(&mut self, changes: &[KeyValue]) -> Result<(), Error> {
         let (mut step, mut last) = (Changes::default(), 0);
         for revision in changes.chunk_by(|a, b| a.mod_revision == b.mod_revision) {
-            if !step.has_space(revision, self.step_bytes()) {
+            if !step.has_space(revision, self.link.step_bytes()) {
                 self.write_changes(&mut step, last, false).await?;
             }
             self.own_revision = revision[0].mod_revision.max(self.own_revision + 1);
             for change in revision {
-                if !step.has_space(std::slice::from_ref(change), self.request_bytes_max) {
+                if !step.has_space(std::slice::from_ref(change), self.link.request_bytes_max) {
                     self.own_revision += 1;
                     self.write_changes(&mut step, last, false).await?;
                 }
@@ -341,9 +317,13 @@ impl Destination for Target {
         Ok(())
     }
 
+    async fn write_lease_step(&mut self, leases: Bytes) -> Result<(), Error> {
+        self.write(ImportRequest { leases, ..ImportRequest::default() }).await
+    }
+
     async fn add_leases(&mut self, leases: &[(i64, i64)]) -> Result<(), Error> {
         self.leases.extend(leases.iter().copied());
-        self.write_leases(leases, Some(HOLD_S)).await
+        write_leases(self, leases, Some(HOLD_S)).await
     }
 
     async fn end_leases(&mut self, ids: &[i64]) -> Result<(), Error> {
@@ -352,7 +332,7 @@ impl Destination for Target {
             self.leases.remove(id);
             ended.push((*id, TTL_MIN_S));
         }
-        self.write_leases(&ended, None).await
+        write_leases(self, &ended, None).await
     }
 
     async fn report(&mut self, _report: MirrorReport) -> Result<(), Error> {
@@ -363,67 +343,5 @@ impl Destination for Target {
             return Err(Error::Ended { revision: self.revision });
         }
         Ok(())
-    }
-}
-
-/// Adds the remedy to the refusal of a step whose largest key and value have this size.
-pub(super) fn explain_size(error: Error, bytes: u64, request_bytes_max: u64) -> Error {
-    let Error::Target(status) = &error else { return error };
-    let exceeds_message = status.code() == Code::ResourceExhausted && bytes > request_bytes_max;
-    if *status != Status::REQUEST_TOO_LARGE && !exceeds_message {
-        return error;
-    }
-    let mut text = "request is too large; to accept this value: ".to_owned();
-    // The limit for requests must rise first.
-    if bytes > request_bytes_max {
-        text += &format!("remex settings max-request-bytes {bytes} && ");
-    }
-    text += &format!("remex settings max-value-bytes {bytes}");
-    Error::Target(Status::new(Code::InvalidArgument, text))
-}
-
-/// Encodes leases, each with its time to live in seconds, in parts that each fit into one step of `step_bytes`. They end
-/// `hold_s` after that time, or without it at once.
-pub(super) fn encode_lease_steps(
-    leases: &[(i64, i64)],
-    hold_s: Option<i64>,
-    step_bytes: usize,
-) -> impl Iterator<Item = Bytes> {
-    let leases_per_step = (step_bytes / LEASE_BYTES_MAX).clamp(1, Import::ITEMS_MAX);
-    leases.chunks(leases_per_step).map(move |part| encode_leases(part, hold_s))
-}
-
-fn encode_leases(leases: &[(i64, i64)], hold_s: Option<i64>) -> Bytes {
-    let encoded = leases.iter().flat_map(|&(id, ttl)| {
-        let granted_ttl = ttl.max(TTL_MIN_S);
-        let ttl = hold_s.map_or(0, |hold_s| granted_ttl.saturating_add(hold_s));
-        LeaseTimeToLiveResponse { id, ttl, granted_ttl, ..Default::default() }
-            .encode_length_delimited_to_vec()
-    });
-    encoded.collect()
-}
-
-/// The changes of the next step.
-#[derive(Debug, Default)]
-pub(super) struct Changes {
-    pub(super) encoded: Vec<u8>,
-    /// Size of the largest key with its value.
-    pub(super) largest_bytes: u64,
-    count: usize,
-}
-
-impl Changes {
-    /// An empty step accepts everything.
-    pub(super) fn has_space(&self, changes: &[KeyValue], bytes_max: usize) -> bool {
-        let bytes: usize = changes.iter().map(|change| change.encoded_len() + 4).sum();
-        self.count == 0
-            || self.count + changes.len() <= Import::ITEMS_MAX
-                && self.encoded.len() + bytes + REQUEST_FIELDS_BYTES <= bytes_max
-    }
-
-    pub(super) fn push(&mut self, change: &KeyValue) {
-        change.encode_length_delimited(&mut self.encoded).expect("a vector has enough space");
-        self.count += 1;
-        self.largest_bytes = self.largest_bytes.max((change.key.len() + change.value.len()) as u64);
     }
 }

@@ -220,7 +220,7 @@ async fn import_user(
         result
             .omissions
             .push(format!("{subject} was not imported: it already exists, and keeps its password"));
-        result.has_losses |= !no_password && !is_operator;
+        result.has_losses |= !no_password;
     } else if !result.check(&subject, added)? {
         return Ok(result);
     }

@@ -340,3 +340,31 @@ fn dry_run_and_mirror_name_the_setting_for_a_large_value() {
     expect_success(run_on(node, &["settings", "max-value-bytes", "5002"]));
     wait_for_revision(node, 2);
 }
+
+#[test]
+#[ignore = "needs etcd and etcdctl"]
+fn only_a_large_backlog_becomes_a_gap() {
+    let cluster = start(1);
+    let (node, etcd) = (&cluster.nodes()[0], Etcd::start(cluster.directory(), "etcd"));
+    let mut revision = 2;
+    let mut catch_up_after = |puts| {
+        for _ in 0..puts {
+            etcdctl(etcd.address, "put /large --ignore-value");
+        }
+        revision += puts;
+        let mut importer = import(etcd.address, node, "--mirror");
+        wait_for_revision(node, revision);
+        importer.kill().unwrap();
+        assert!(contents(node.address(), "") == contents(etcd.address, ""));
+        node.metric("remex_mirror_gaps", "").unwrap()
+    };
+    let value = cluster.directory().join("value");
+    std::fs::write(&value, vec![b'x'; 1_000_000]).unwrap();
+    let mut put = new_command("etcdctl");
+    put.args([&format!("--endpoints={}", etcd.address), "put", "/large"]);
+    assert!(put.stdin(std::fs::File::open(value).unwrap()).output().unwrap().status.success());
+
+    assert_eq!(catch_up_after(35), Some(0.0), "the first copy");
+    assert_eq!(catch_up_after(18), Some(0.0), "only the database is large");
+    assert_eq!(catch_up_after(45), Some(1.0));
+}

@@ -305,3 +305,38 @@ fn wrong_port_or_directory_shows_before_the_swap() {
         members.log(0).contains("--adopt has found no data")
     });
 }
+
+#[test]
+#[ignore = "needs etcd"]
+fn preparation_fails_with_another_peer_port_than_that_of_etcd() {
+    let members = Members::start(2, "");
+    let refused = members.rehearse(0, "--prepare --listen-peer-urls=http://127.0.0.1:1");
+    assert_ne!(refused.code, Some(0));
+    assert!(format!("{refused:?}").contains("would listen on 127.0.0.1:1"), "{refused:?}");
+}
+
+#[test]
+#[ignore = "needs etcd"]
+fn preparation_refuses_a_copy_beside_the_running_etcd() {
+    let members = Members::start(1, "");
+    let mut copy = remex_testkit::cluster::new_command("cp");
+    copy.arg("-R").args([members.path("n0"), members.path("old")]);
+    assert!(copy.status().unwrap().success());
+    let refused = members.rehearse(0, "--prepare --data-dir=old");
+    assert!(refused.stdout.contains("may be an old copy"), "{refused:?}");
+}
+
+#[test]
+#[ignore = "needs etcd"]
+fn import_of_a_directory_has_all_writes_or_fails() {
+    let mut members = Members::start(1, "");
+    let import = |members: &Members, to| members.sandbox.run(&["import", "n0", "--data-dir", to]);
+    members.write(0, &["put /a 1", "put /b 1"]);
+    assert!(import(&members, "running").stderr.contains("etcd still runs"));
+    members.kill(0);
+    let imported = import(&members, "killed");
+    assert!(imported.stdout.contains("2 at revision 3"), "{imported:?}");
+    members.start_remex(0, "--adopt");
+    members.read(0, "");
+    assert!(import(&members, "adopted").stderr.contains("since Remex adopted it"));
+}

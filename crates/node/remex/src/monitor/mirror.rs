@@ -78,9 +78,9 @@ fn of_gaps(mirror: &Mirror) -> Option<Finding> {
     let Gap { last, next, .. } = mirror.gaps.last()?;
     let title = format!("The history has a gap between the revisions {last} and {next}");
     let detail = format!(
-        "etcd at {} compacted these revisions before the mirror got them, so the history has only \
-         the last change of each key in between. This finding ends when the gap leaves the \
-         history. To list all gaps:",
+        "etcd at {} compacted these revisions before the mirror got them, or they were too large \
+         to load at once. So the history has only the last change of each key in between. This \
+         finding ends when the gap leaves the history. To list all gaps:",
         mirror.source
     );
     Some(Check::Mirror.finding("mirror_gap", None, title, detail, "remex status"))

@@ -13,6 +13,7 @@ mod watch;
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use remex_etcd::Status;
 use remex_etcd::proto::{KeyValue, MirrorReport};
 use tokio::time::{Instant, sleep};
@@ -61,6 +62,9 @@ pub(super) trait Destination: Sized {
 
     /// Writes the next whole revisions.
     async fn repeat(&mut self, changes: &[KeyValue]) -> Result<(), Error>;
+
+    /// Sends one request of [`write_leases`](super::steps::write_leases).
+    async fn write_lease_step(&mut self, leases: Bytes) -> Result<(), Error>;
 
     /// Adds leases, each with its time to live in seconds.
     async fn add_leases(&mut self, leases: &[(i64, i64)]) -> Result<(), Error>;

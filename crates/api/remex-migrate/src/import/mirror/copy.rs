@@ -37,7 +37,7 @@ pub(super) struct KeyCopy {
     last_stored: Bytes,
     differences: Differences,
     /// The compared keys have all changes up to this revision.
-    position: Option<i64>,
+    pub(super) position: Option<i64>,
     /// The revision of the newest page or change.
     newest: i64,
 }

@@ -42,7 +42,8 @@ impl ProgressLog {
                     target: LOG_TARGET,
                     after = last,
                     before = next,
-                    "etcd has compacted revisions that the mirror lacked; it has copied the keys \
+                    "etcd has compacted revisions that the mirror lacked, or they were too large \
+                     to load at once; it has copied the keys \
                      again, and its history has a gap"
                 );
             }

@@ -4,10 +4,12 @@
 //!
 //! - `store`: the writes to Remex. `resume`: the start of each attempt of the [`Follower`].
 //! - `copy`, `differences`: the first copy, and the copy after a gap.
+//! - `backlog`: whether to accept a gap instead of watching the missed changes.
 //! - `in_node`: an importer in the process of its node.
 //!
 //! Missing: the history before the end of the first copy.
 
+mod backlog;
 mod copy;
 mod differences;
 pub(super) mod in_node;
@@ -127,9 +129,9 @@ impl<'a> Mirror<'a> {
             return Err(has_keys());
         }
         if start != Start::Unused {
-            let etcd = source::read_header(source).await.map_err(Error::Source)?.revision;
-            // This shows whether the user may read all keys.
+            // This shows whether the user may read all keys. Its retries also pass over a member without a quorum.
             source::count_keys(source).await.map_err(Error::Source)?;
+            let etcd = source::read_header(source).await.map_err(Error::Source)?.revision;
             if revision > 1 && revision >= etcd {
                 return Err(Error::Ahead { revision, etcd });
             }

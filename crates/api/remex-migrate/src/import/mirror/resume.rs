@@ -2,8 +2,8 @@
 
 use remex_etcd::Status;
 
-use super::MirrorFollower;
 use super::copy::KeyCopy;
+use super::{MirrorFollower, backlog};
 use crate::import::follower::{Destination, check_keys, check_revision};
 use crate::import::link::in_time;
 use crate::import::source::{self, ChangeStream};
@@ -29,9 +29,7 @@ pub(super) async fn resume(follower: &mut MirrorFollower<'_>) -> Result<ChangeSt
     follower.leases.known = source::list_leases(&mut store.link).await.map_err(Error::Target)?;
     let checked = check_source(follower).await?;
 
-    if let Some(copy) = follower.destination.interrupted.take()
-        && copy.can_continue(follower)
-    {
+    if let Some(copy) = take_interrupted_copy(follower).await? {
         let changes = copy.run_with_watch(follower).await?;
         // etcd may have been restored during the interruption.
         follower.destination.is_checked = false;
@@ -41,7 +39,12 @@ pub(super) async fn resume(follower: &mut MirrorFollower<'_>) -> Result<ChangeSt
     if checked == Checked::Incomplete {
         return KeyCopy::new(follower).await?.run_with_watch(follower).await;
     }
-    let mut changes = follower.open_changes(Some(follower.destination.position())).await?;
+    let position = follower.destination.position();
+    if checked == Checked::Equal && backlog::is_too_large(follower, position).await? {
+        follower.show(Progress::FarBehind);
+        return KeyCopy::new(follower).await?.run_with_watch(follower).await;
+    }
+    let mut changes = follower.open_changes(Some(position)).await?;
     if checked == Checked::Equal {
         return Ok(changes);
     }
@@ -49,6 +52,21 @@ pub(super) async fn resume(follower: &mut MirrorFollower<'_>) -> Result<ChangeSt
         .request(async |source| in_time(&source.traffic, read_oldest(&mut changes)).await)
         .await?;
     fill_gap(follower, oldest).await
+}
+
+/// Returns the copy of the last attempt, unless a new one must replace it.
+async fn take_interrupted_copy(
+    follower: &mut MirrorFollower<'_>,
+) -> Result<Option<KeyCopy>, Error> {
+    let position = follower.destination.interrupted.as_ref().and_then(|copy| copy.position);
+    // The copy stays in the store meanwhile, so that a failure does not discard it.
+    if let Some(position) = position
+        && backlog::is_too_large(follower, position).await?
+    {
+        follower.destination.interrupted = None;
+    }
+    let copy = follower.destination.interrupted.take();
+    Ok(copy.filter(|copy| copy.can_continue(follower)))
 }
 
 /// Fails if the store has followed another etcd. After a compaction, the next copy makes this check.
@@ -89,6 +107,9 @@ pub(super) async fn fill_gap(
     oldest: i64,
 ) -> Result<ChangeStream, Error> {
     follower.show(Progress::Compacted);
+    if backlog::is_too_large(follower, oldest).await? {
+        return KeyCopy::new(follower).await?.run_with_watch(follower).await;
+    }
     // The oldest revision leaves the shortest gap, but the next compaction removes it.
     match KeyCopy::new(follower).await?.run_at(follower, oldest).await {
         Ok(()) => follower.open_changes(Some(oldest)).await,

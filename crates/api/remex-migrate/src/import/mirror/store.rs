@@ -1,5 +1,6 @@
 //! [`Store`]: the writes of one importer to its mirror.
 
+use bytes::Bytes;
 use remex_etcd::Code;
 use remex_etcd::proto::method::MIRROR;
 use remex_etcd::proto::{
@@ -13,7 +14,7 @@ use crate::import::Error;
 use crate::import::follower::{Destination, Follower};
 use crate::import::link::Link;
 use crate::import::source::ChangeStream;
-use crate::import::target::{Changes, encode_lease_steps, explain_size};
+use crate::import::steps::{Changes, explain_size, write_leases};
 
 pub(super) struct Store {
     pub(super) link: Link,
@@ -26,6 +27,8 @@ pub(super) struct Store {
     pub(super) is_checked: bool,
     /// A copy that the next attempt continues.
     pub(super) interrupted: Option<KeyCopy>,
+    /// Whether the [backlog](super::backlog) seemed too large when its measurement failed.
+    pub(super) interrupted_estimate: Option<bool>,
     /// The revision of the last copy of this importer.
     pub(super) copied_revision: i64,
     importer: u64,
@@ -42,6 +45,7 @@ impl Store {
             state: MirrorResponse::default(),
             is_checked: false,
             interrupted: None,
+            interrupted_estimate: None,
             copied_revision: 0,
             importer: fastrand::u64(1..),
             number: 0,
@@ -85,18 +89,6 @@ impl Store {
         Ok(())
     }
 
-    async fn write_leases(
-        &mut self,
-        leases: &[(i64, i64)],
-        hold_s: Option<i64>,
-    ) -> Result<(), Error> {
-        for leases in encode_lease_steps(leases, hold_s, self.step_bytes()) {
-            let step = MirrorStep { leases, ..MirrorStep::default() };
-            self.write(MirrorRequest { step: Some(step), ..MirrorRequest::default() }).await?;
-        }
-        Ok(())
-    }
-
     /// Writes keys of the first copy, as they are at a revision.
     pub(super) async fn write_copy(
         &mut self,
@@ -106,7 +98,7 @@ impl Store {
     ) -> Result<(), Error> {
         let mut step = Changes::default();
         for key in keys {
-            if !step.has_space(std::slice::from_ref(key), self.step_bytes()) {
+            if !step.has_space(std::slice::from_ref(key), self.link.step_bytes()) {
                 self.write_step(StepKind::Copy, &mut step, revision).await?;
             }
             step.push(key);
@@ -124,11 +116,11 @@ impl Store {
         let kind = if last_kind == StepKind::LastGap { StepKind::Gap } else { last_kind };
         let mut step = Changes::default();
         for revision in changes.chunk_by(|a, b| a.mod_revision == b.mod_revision) {
-            if !step.has_space(revision, self.step_bytes()) {
+            if !step.has_space(revision, self.link.step_bytes()) {
                 self.write_step(kind, &mut step, end).await?;
             }
             for change in revision {
-                if !step.has_space(std::slice::from_ref(change), self.step_bytes()) {
+                if !step.has_space(std::slice::from_ref(change), self.link.step_bytes()) {
                     self.write_step(StepKind::Part, &mut step, change.mod_revision).await?;
                 }
                 step.push(change);
@@ -161,12 +153,9 @@ impl Store {
         request.importer = self.importer;
         request.number = self.number;
         self.state = self.link.call_once(MIRROR, &request).await.map_err(Error::Target)?;
+        self.link.request_bytes_max = self.state.request_bytes_max.try_into().unwrap_or(usize::MAX);
         // The response can describe a later write of another client.
         self.check_claim()
-    }
-
-    fn step_bytes(&self) -> usize {
-        self.link.step_bytes.min(self.state.request_bytes_max.try_into().unwrap_or(usize::MAX))
     }
 }
 
@@ -224,13 +213,18 @@ impl Destination for Store {
         self.write_revisions(changes, end, StepKind::Revisions).await
     }
 
+    async fn write_lease_step(&mut self, leases: Bytes) -> Result<(), Error> {
+        let step = MirrorStep { leases, ..MirrorStep::default() };
+        self.write(MirrorRequest { step: Some(step), ..MirrorRequest::default() }).await
+    }
+
     async fn add_leases(&mut self, leases: &[(i64, i64)]) -> Result<(), Error> {
-        self.write_leases(leases, Some(0)).await
+        write_leases(self, leases, Some(0)).await
     }
 
     async fn end_leases(&mut self, ids: &[i64]) -> Result<(), Error> {
         let leases = Vec::from_iter(ids.iter().map(|id| (*id, 0)));
-        self.write_leases(&leases, None).await
+        write_leases(self, &leases, None).await
     }
 
     async fn report(&mut self, mut report: MirrorReport) -> Result<(), Error> {

@@ -31,7 +31,7 @@ use std::os::unix::fs::FileExt;
 
 use bytes::Bytes;
 use prost::Message;
-use remex_etcd::proto::{KeyValue, PrepareImportRequest};
+use remex_etcd::proto::{AlarmMember, KeyValue, PrepareImportRequest, alarm_type};
 use remex_model::{Import, Key};
 use sha2::{Digest, Sha256};
 
@@ -128,6 +128,7 @@ pub struct EtcdSnapshot {
     /// The time to live of each lease, in seconds.
     pub(super) leases: BTreeMap<i64, i64>,
     pub(super) accounts: Accounts,
+    pub(super) has_corruption_alarm: bool,
 }
 
 impl EtcdSnapshot {
@@ -162,6 +163,11 @@ impl EtcdSnapshot {
             snapshot.leases.insert(id, ttl);
             Ok(())
         })?;
+        database.visit("alarm", &mut |entry| {
+            let AlarmMember { alarm, .. } = decode(entry.key)?;
+            snapshot.has_corruption_alarm |= alarm == alarm_type::CORRUPT;
+            Ok(())
+        })?;
         snapshot.accounts = Accounts::read(&database)?;
         // A compaction may have removed the last revisions, if they only deleted keys. An empty etcd has the revision 1.
         snapshot.revision = snapshot.revision.max(snapshot.compacted).max(1);
@@ -188,6 +194,7 @@ impl EtcdSnapshot {
             compacted: -1,
             leases: BTreeMap::new(),
             accounts: Accounts::default(),
+            has_corruption_alarm: false,
         }
     }
 
@@ -254,6 +261,11 @@ impl EtcdSnapshot {
             }
         }
         self.missing_leases = missing_leases;
+    }
+
+    /// Returns whether the file ends with a checksum, which a plain database lacks.
+    pub fn has_checksum(&self) -> bool {
+        self.file.metadata().is_ok_and(|found| found.len() == self.file_bytes + HASH_BYTES)
     }
 
     /// Returns the revision of the store.

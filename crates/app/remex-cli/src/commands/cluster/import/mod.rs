@@ -268,6 +268,7 @@ impl Import {
         }
         check_name(self.name.as_deref())?;
         self.data_dir.as_deref().map_or(Ok(()), check_empty)?;
+        self.data_dir.as_deref().map_or(Ok(()), crate::server::writable::check_writable)?;
         if self.replace && !self.dry_run && !globals.yes && io::stdin().is_terminal() {
             // The question names the context only after its selection.
             globals.target()?;
@@ -335,17 +336,20 @@ impl Import {
         if summary.accounts.has_losses && !self.accept_account_loss {
             let message = "the keys are imported, but the accounts above are incomplete";
             return Err(Failure::new(Exit::CheckFailed, message)
-                .hint("before clients connect, correct these accounts, or repeat the command with --replace"));
+                .hint("before clients connect, correct these accounts with `remex auth user`, or for those without the role root, repeat the command with --replace"));
         }
         Ok(())
     }
 
-    /// Fails unless the target can keep the accounts of etcd. Returns the losses that the operator has accepted.
-    async fn check_accounts(
+    /// Prints warnings, and fails unless the target can keep the accounts of etcd. Returns the accepted losses.
+    async fn check_snapshot(
         &self,
         snapshot: &EtcdSnapshot,
         globals: &Globals,
     ) -> Result<Vec<String>, Failure> {
+        for warning in snapshot.list_warnings() {
+            output::note_line(&format!("warning: {warning}"));
+        }
         let accounts = KeptAccounts::of(snapshot);
         lost_accounts::check(&accounts.losses, self.accept_account_loss)?;
         if self.data_dir.is_none() {
@@ -370,7 +374,7 @@ impl Import {
                 downloaded.map_err(|error| report::failure(error, globals))?
             }
         };
-        for loss in self.check_accounts(&snapshot, globals).await? {
+        for loss in self.check_snapshot(&snapshot, globals).await? {
             output::note_line(&loss);
         }
         let mut cluster = self.connect(globals).await?;
@@ -421,7 +425,7 @@ impl Import {
                 (import::download(etcd, progress).await.map_err(resumable)?, cluster)
             }
         };
-        self.check_accounts(&snapshot, globals).await?;
+        self.check_snapshot(&snapshot, globals).await?;
         if self.follow && snapshot.needs_authentication() {
             reporter.note("etcd requires authentication. Remex enables it at the switch.");
         }

@@ -87,6 +87,11 @@ impl<'a> Reporter<'a> {
                 return self
                     .interrupt("etcd has compacted the next changes. Copying all keys again.");
             }
+            Progress::FarBehind => {
+                return self.interrupt(
+                    "The missed changes would take too much memory in etcd. Copying all keys again.",
+                );
+            }
             Progress::Gap { last, next } => {
                 let text =
                     format!("The history has a gap between the revisions {last} and {next}.");

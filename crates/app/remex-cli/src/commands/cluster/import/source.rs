@@ -4,11 +4,13 @@ use std::fs::File;
 use std::path::Path;
 
 use remex_input::lookup::{self, Need};
-use remex_migrate::import::EtcdSnapshot;
+use remex_migrate::import::{EtcdSnapshot, read_with_log};
 
 use crate::commands::cluster::snapshot::verify::read_start;
 use crate::terminal::exit::{Exit, Failure};
-use crate::terminal::shell;
+use crate::terminal::{output, shell};
+
+const SAVE: &str = "save a snapshot of etcd: etcdctl snapshot save FILE";
 
 /// Reads a snapshot of etcd, or the database in a data directory of etcd.
 pub(super) async fn read_file(arguments: &[String]) -> Result<EtcdSnapshot, Failure> {
@@ -19,17 +21,36 @@ pub(super) async fn read_file(arguments: &[String]) -> Result<EtcdSnapshot, Fail
     lookup::check_access(&database, Need::Read)?;
     let path = if lookup::exists(&database)? { database } else { argument.into() };
     let name = path.display().to_string();
-    let hint = "save a snapshot of etcd: etcdctl snapshot save FILE";
-    if remex::offline::is_snapshot(&read_start(&path, hint)?) {
+    if remex::offline::is_snapshot(&read_start(&path, SAVE)?) {
         let message = format!("{name} is a snapshot of Remex, not of etcd");
         return Err(Failure::new(Exit::CheckFailed, message).hint(format!(
             "to restore it: remex snapshot restore {} --data-dir DIR",
             shell::quoted(&name)
         )));
     }
-    let reading = tokio::task::spawn_blocking(move || EtcdSnapshot::read(File::open(path)?));
-    reading.await.expect("reading does not panic").map_err(|error| {
+    tokio::task::spawn_blocking(move || read_etcd(&path)).await.expect("reading does not panic")
+}
+
+fn read_etcd(path: &Path) -> Result<EtcdSnapshot, Failure> {
+    let complete = read_with_log(path).map_err(|error| {
+        Failure::new(Exit::CheckFailed, error).hint(
+            "import a file of `etcdctl snapshot save`; to accept the loss of later writes, import a \
+             copy of this file",
+        )
+    })?;
+    if let Some(complete) = complete {
+        return Ok(complete);
+    }
+    let name = path.display();
+    let snapshot = File::open(path).and_then(EtcdSnapshot::read).map_err(|error| {
         Failure::new(Exit::CheckFailed, format!("{name} is not a valid snapshot of etcd: {error}"))
-            .hint(hint)
-    })
+            .hint(SAVE)
+    })?;
+    if !snapshot.has_checksum() {
+        output::note_line(&format!(
+            "warning: {name} is a database without its log, so it lacks the last writes unless etcd \
+             has stopped cleanly"
+        ));
+    }
+    Ok(snapshot)
 }

@@ -73,7 +73,7 @@ impl MirrorStatus {
         let gaps = self.gaps.iter().map(|Gap { after, before }| {
             format!(
                 "the history has a gap between the revisions {after} and {before}, which etcd \
-                 compacted before the mirror got them"
+                 compacted before the mirror got them, or which were too large to load at once"
             )
         });
         lag.into_iter().chain(gaps).collect()

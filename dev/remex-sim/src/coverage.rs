@@ -175,6 +175,8 @@ coverage! {
     forwards_retried,
     /// Forwarded writes that the leader refused.
     forwards_refused,
+    /// Announcements of synced entries, which let followers commit.
+    announcements,
     /// Reads of old log entries for a lagging follower.
     log_reads,
     /// Reads that the leader served.

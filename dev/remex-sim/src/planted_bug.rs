@@ -121,6 +121,14 @@ planted_bugs! {
     DeleteTakesNewKeys,
     /// Planted bug: a snapshot lacks the queue of large deletes.
     DeletesLeftOut,
+    /// Planted bug: a read uses the commit index of the leader, although a follower has committed more.
+    ReadAtLeaderCommit,
+    /// Planted bug: a leader announces entries that it has not synced.
+    AnnouncedBeforeSync,
+    /// Planted bug: a follower commits an announced index although its entry there is from an older term.
+    OldTermCommittedEarly,
+    /// Planted bug: a leader allows shortcuts during a change of members.
+    ShortcutDuringChange,
 }
 
 impl PlantedBug {

@@ -98,8 +98,8 @@ settings! {
         snapshot_piece_us: u64 = rng.pick(&[10, 1_000, 50_000]),
         /// Ticks after which a node saves what it knows about the disks of other members.
         save_marks_ticks: u64 = rng.pick(&[4, 10, 20]),
-        /// Whether the retry of a forwarded write leaves out the write. Leaders of release 0.5 need it.
-        short_retries: bool = rng.chance(7_500),
+        /// Whether all members understand shortcuts and short retries. Those of release 0.5 do not.
+        is_upgraded: bool = rng.chance(7_500),
         network: NetworkSettings = NetworkSettings::random(rng),
         disk: DiskSettings = DiskSettings::random(rng, value_bytes_max),
         /// Settings of the consensus core. The node sets `id` and `session`.

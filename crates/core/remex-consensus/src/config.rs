@@ -52,6 +52,14 @@ pub enum CoreBug {
     OutdatedUpdateAccepted,
     /// The leader believes an acknowledgement for entries that do not exist.
     FalseAckBelieved,
+    /// A read uses the commit index of the leader, although a follower may have committed more.
+    ReadAtLeaderCommit,
+    /// The leader announces entries that it has not synced.
+    AnnouncedBeforeSync,
+    /// A follower commits an announced index although its entry there is from an older term.
+    OldTermCommittedEarly,
+    /// The leader allows shortcuts during a change of members.
+    ShortcutDuringChange,
 }
 
 impl Config {

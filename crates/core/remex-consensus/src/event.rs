@@ -79,7 +79,7 @@ pub enum Event {
     },
     /// Transfers the leadership to another voter. Only the leader can do this.
     Transfer {
-        /// The new leader. `None` selects the voter with the most complete log. The event has no
+        /// The new leader. `None` selects the [best successor](crate::Core::successor). The event has no
         /// effect if the node is not a voter.
         to: Option<NodeId>,
     },
@@ -206,6 +206,17 @@ pub struct Leadership {
     pub leader: Option<NodeId>,
 }
 
+/// What the host knows about another member. No guarantee relies on it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct PeerFacts {
+    /// Whether it has both [lanes](crate::Lane), and so decodes all messages. The releases up to 0.5 have one.
+    pub has_two_lanes: bool,
+    /// Whether it is a preferred leader, and has been healthy for long enough.
+    pub is_preferred: bool,
+    /// The time in which it gets responses from a majority of the voters, in microseconds.
+    pub majority_round_trip_us: Option<u64>,
+}
+
 /// Replication progress of one member, as the leader knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Progress {
@@ -215,6 +226,8 @@ pub struct Progress {
     pub role: VotingRole,
     /// Last entry that the member has acknowledged.
     pub matched: Index,
+    /// Last entry that the member may commit by itself, before the leader knows of it.
+    pub announced: Index,
     /// Whether the member has sent a message recently and its connection works.
     pub active: bool,
     /// Whether the member needs a snapshot, because the leader has removed the next entries for it.

@@ -14,6 +14,8 @@
 //!   (`proposals.rs`).
 //! - Reads do not depend on a clock. The leader confirms its leadership with one round of
 //!   heartbeats for all waiting reads (Raft §8, `reads.rs`).
+//! - With three voters, a follower can commit an entry before the leader does (`core/shortcuts.rs`).
+//!   **So the leader is not always the most advanced member.**
 //! - The membership changes through log entries, one change at a time, with joint consensus (Raft
 //!   thesis §4.3). `core/membership.rs` explains why a change may take effect when it is applied.
 //!   **This requires that the log writes an [`Effect::Persist`] completely or not at all.**
@@ -52,6 +54,8 @@ pub use self::clock::BatchClock;
 pub use self::config::{Config, CoreBug, InitialState, StartError};
 pub use self::core::Core;
 pub use self::entry::{Entry, EntryKind, HardState};
-pub use self::event::{ChangeRefusal, Effect, Event, FetchId, Leadership, Progress, Role};
+pub use self::event::{
+    ChangeRefusal, Effect, Event, FetchId, Leadership, PeerFacts, Progress, Role,
+};
 pub use self::marks::{Mark, Marks, RolledBack};
 pub use self::message::{Lane, Message, Promise, RaftMessage};

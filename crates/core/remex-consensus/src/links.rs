@@ -5,6 +5,7 @@
 //! heartbeat response says what its sender waits for.
 
 use raft::eraftpb;
+use remex_model::Index;
 
 /// What a follower adds to a heartbeat response. The releases up to 0.5 send the default, with which no link counts as stalled.
 #[derive(Clone, Copy, Debug, Default)]
@@ -15,6 +16,8 @@ pub(crate) struct FollowerState {
     pub(crate) forwarded_batch: u64,
     /// The numbers begin again in each run.
     pub(crate) run_id: u64,
+    /// How far its log is synced, which limits what it can have committed (`core/shortcuts.rs`).
+    pub(crate) synced: Option<Index>,
 }
 
 impl FollowerState {
@@ -23,6 +26,7 @@ impl FollowerState {
             has_synced_all: response.index != 0,
             forwarded_batch: response.reject_hint,
             run_id: response.log_term,
+            synced: (response.commit_term != 0).then_some(Index(response.commit_term)),
         }
     }
 
@@ -30,6 +34,7 @@ impl FollowerState {
         response.index = self.has_synced_all.into();
         response.reject_hint = self.forwarded_batch;
         response.log_term = self.run_id;
+        response.commit_term = self.synced.map_or(0, Index::get);
     }
 }
 
@@ -38,6 +43,8 @@ impl FollowerState {
 pub(crate) struct Link {
     /// From the last heartbeat response.
     pub(crate) follower: FollowerState,
+    /// The tick of that response.
+    pub(crate) responded_at: Option<u64>,
     /// The last entry that the member has acknowledged.
     matched: u64,
     /// The longest part of a later message that has arrived there.

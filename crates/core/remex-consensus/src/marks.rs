@@ -229,6 +229,7 @@ mod tests {
             is_up_to_date: true,
             received_bytes: 0,
             has_stalled_link: false,
+            announced: Index(0),
         }
     }
 

@@ -123,6 +123,8 @@ pub enum Message {
         run_id: u64,
         /// Number of the request. The leader returns it in the response.
         context: u64,
+        /// The term of the follower after its reads began. The releases up to 0.5 neither send nor decode it.
+        term: Option<Term>,
     },
     /// The leader's response to a read request.
     ReadResponse {
@@ -132,6 +134,13 @@ pub enum Message {
         context: u64,
         /// Last entry that the follower must apply first. All writes acknowledged before the
         /// request are in this entry or earlier ones.
+        index: Index,
+    },
+    /// The leader announces how far its own log is synced, so that a follower can commit these entries by itself.
+    Synced {
+        /// The term of the leader.
+        term: Term,
+        /// Its last synced entry.
         index: Index,
     },
     /// The sender runs, but handles no messages while it waits for its disk. Its host sends this, not its core.
@@ -167,6 +176,8 @@ impl Message {
             // An empty append or forward asks whether the earlier ones have arrived, so it must not overtake them.
             Self::Raft(raft) if raft.0.get_msg_type() == MessageType::MsgAppend => Lane::Data,
             Self::Forward { .. } => Lane::Data,
+            // An announcement is useless before its entries, and can share a packet with the next ones.
+            Self::Synced { .. } => Lane::Data,
             Self::Raft(_)
             | Self::ForwardRefused { .. }
             | Self::ReadRequest { .. }
@@ -179,7 +190,14 @@ impl Message {
 
     /// Returns whether only a peer with two lanes can decode this message. The releases up to 0.5 have one.
     pub fn needs_two_lanes(&self) -> bool {
-        matches!(self, Self::Busy { .. } | Self::Receiving { .. } | Self::Resigned { .. })
+        matches!(
+            self,
+            Self::ReadRequest { term: Some(_), .. }
+                | Self::Synced { .. }
+                | Self::Busy { .. }
+                | Self::Receiving { .. }
+                | Self::Resigned { .. }
+        )
     }
 
     /// Returns the type of the message for logs and traces.
@@ -190,6 +208,7 @@ impl Message {
             Self::ForwardRefused { .. } => "forward_refused",
             Self::ReadRequest { .. } => "read_request",
             Self::ReadResponse { .. } => "read_reply",
+            Self::Synced { .. } => "synced",
             Self::Busy { .. } => "busy",
             Self::Receiving { .. } => "receiving",
             Self::Resigned { .. } => "resigned",

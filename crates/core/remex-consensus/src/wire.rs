@@ -16,9 +16,11 @@
 //! 6 busy            u64 term
 //! 7 receiving       u64 bytes
 //! 8 resigned        u64 term
+//! 9 read request    u64 run id, context, term
+//! 10 synced         u64 term, index
 //! ```
 //!
-//! The Raft library leaves `index`, `log_term` and `reject_hint` of a heartbeat response unused. They carry a
+//! The Raft library leaves `index`, `log_term`, `commit_term` and `reject_hint` of a heartbeat response unused. They carry a
 //! [`FollowerState`](crate::links::FollowerState).
 //!
 //! The transport adds frames and checksums. Its handshake selects the version.
@@ -39,6 +41,8 @@ const READ_RESPONSE: u8 = 5;
 const BUSY: u8 = 6;
 const RECEIVING: u8 = 7;
 const RESIGNED: u8 = 8;
+const READ_REQUEST_WITH_TERM: u8 = 9;
+const SYNCED: u8 = 10;
 
 /// Real elections never reach this term. The next term must not overflow. Old versions of Remex
 /// accepted a false term of up to 2^62, so clusters with such a term must still work.
@@ -74,11 +78,18 @@ impl Message {
             Self::ForwardRefused { run_id, batch } => {
                 encode_numbers(FORWARD_REFUSED, &[*run_id, *batch], &mut encoder);
             }
-            Self::ReadRequest { run_id, context } => {
+            Self::ReadRequest { run_id, context, term: Some(term) } => {
+                let numbers = [*run_id, *context, term.get()];
+                encode_numbers(READ_REQUEST_WITH_TERM, &numbers, &mut encoder);
+            }
+            Self::ReadRequest { run_id, context, term: None } => {
                 encode_numbers(READ_REQUEST, &[*run_id, *context], &mut encoder);
             }
             Self::ReadResponse { run_id, context, index } => {
                 encode_numbers(READ_RESPONSE, &[*run_id, *context, index.get()], &mut encoder);
+            }
+            Self::Synced { term, index } => {
+                encode_numbers(SYNCED, &[term.get(), index.get()], &mut encoder);
             }
             Self::Busy { term } => encode_numbers(BUSY, &[term.get()], &mut encoder),
             Self::Receiving { bytes } => encode_numbers(RECEIVING, &[*bytes], &mut encoder),
@@ -107,6 +118,16 @@ impl Message {
             READ_REQUEST => Self::ReadRequest {
                 run_id: decoder.u64("run id")?,
                 context: decoder.u64("context")?,
+                term: None,
+            },
+            READ_REQUEST_WITH_TERM => Self::ReadRequest {
+                run_id: decoder.u64("run id")?,
+                context: decoder.u64("context")?,
+                term: Some(Term(decoder.u64("term")?)),
+            },
+            SYNCED => Self::Synced {
+                term: Term(decoder.u64("term")?),
+                index: Index(decoder.u64("index")?),
             },
             READ_RESPONSE => Self::ReadResponse {
                 run_id: decoder.u64("run id")?,
@@ -242,7 +263,9 @@ mod tests {
             Message::Raft(RaftMessage(snapshot)),
             Message::Forward { run_id: 3, batch: 4, term: Term(7), commands },
             Message::ForwardRefused { run_id: 3, batch: 4 },
-            Message::ReadRequest { run_id: 3, context: 8 },
+            Message::ReadRequest { run_id: 3, context: 8, term: None },
+            Message::ReadRequest { run_id: 3, context: 8, term: Some(Term(4)) },
+            Message::Synced { term: Term(4), index: Index(9) },
             Message::ReadResponse { run_id: 3, context: 8, index: Index(41) },
             Message::Busy { term: Term(7) },
             Message::Receiving { bytes: 5_000 },

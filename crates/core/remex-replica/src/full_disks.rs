@@ -1,7 +1,7 @@
 //! Keeps puts possible while some members have a full disk. The leader is a member with free disk
 //! space, if there is one. Followers with a full disk forward puts to it.
 
-use remex_consensus::{Progress, Role};
+use remex_consensus::Role;
 use remex_model::NodeId;
 
 use crate::{Replica, Storage};
@@ -32,21 +32,14 @@ impl<S: Storage, R> Replica<S, R> {
         leader.is_some_and(|leader| self.full_peers.get(&leader) == Some(&true))
     }
 
-    /// Returns the voter with free disk space and the most complete log, except this node. Returns
-    /// `None` on a follower.
+    /// Returns the best successor with free disk space. Returns `None` on a follower.
     ///
     /// The leader accepts no writes until the next leader has all entries. So a lagging voter is no
     /// successor: its disk may hang, and deletes must still work.
     pub(crate) fn successor_with_space(&self) -> Option<NodeId> {
-        let (leader, commit) = (self.core.leadership().leader, self.core.commit());
-        let fits = |member: &Progress| {
-            Some(member.id) != leader
-                && member.active
-                && member.role.is_voter()
-                && member.matched >= commit
-                && self.full_peers.get(&member.id) == Some(&false)
-        };
-        let members = self.core.progress().into_iter().filter(fits);
-        members.max_by_key(|member| member.matched).map(|member| member.id)
+        let needed = self.core.commit().min(self.core.recent_end());
+        self.core.successor(|member| {
+            member.matched >= needed && self.full_peers.get(&member.id) == Some(&false)
+        })
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use remex_command::Receipt;
-use remex_consensus::{ChangeRefusal, Core, Marks, Message};
+use remex_consensus::{ChangeRefusal, Core, Marks, Message, PeerFacts};
 use remex_model::{Index, LogTime, Membership, NodeId};
 
 use crate::{AppliedEntry, Bug, Difference, LogRequest, NeededLog, Space, Storage, StorageJob};
@@ -35,8 +35,8 @@ pub trait Host<S: Storage, R> {
     /// Sends the messages in the output buffers. The replica calls this before long operations.
     fn deliver(&mut self);
 
-    /// Returns whether a peer has both [lanes](remex_consensus::Lane). The releases up to 0.5 have one.
-    fn has_two_lanes(&self, peer: NodeId) -> bool;
+    /// Returns what the host knows about a member.
+    fn peer_facts(&self, peer: NodeId) -> PeerFacts;
 
     /// Returns whether this turn may apply further entries. Otherwise they wait for the next turn, so that a slow disk delays
     /// the messages of peers only briefly.

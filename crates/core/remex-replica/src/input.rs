@@ -47,7 +47,7 @@ pub enum Input<S: Storage, R> {
     },
     /// Transfers the leadership to another voter. Only the leader can do this.
     TransferLeadership {
-        /// The new leader. `None` selects the voter with the most complete log.
+        /// The new leader. `None` selects the best successor, if possible one with free disk space.
         to: Option<NodeId>,
     },
     /// A message from a peer.

@@ -1,7 +1,7 @@
 //! Decides how nodes join the cluster, and whether a member with lost data may rejoin.
 
 use remex_consensus::Progress;
-use remex_model::{Member, MemberChange, Membership, NodeId, VotingRole};
+use remex_model::{Index, Member, MemberChange, Membership, NodeId, VotingRole};
 
 /// The steps by which a node becomes a member.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -89,8 +89,11 @@ pub fn check_rejoin(
     if membership.was_removed(id) {
         return Err(RejoinRefusal::Removed);
     }
-    let remains = |voter| {
-        voter != id && progress.iter().any(|it| it.id == voter && it.active && it.is_up_to_date)
-    };
+    let progress_of = |member| progress.iter().find(|it| it.id == member);
+    // The member may have acknowledged these entries to its clients, although the leader has not committed them.
+    let announced = progress_of(id).map_or(Index(0), |lost| lost.announced);
+    let has_all =
+        |other: &Progress| other.active && other.is_up_to_date && other.matched >= announced;
+    let remains = |voter| voter != id && progress_of(voter).is_some_and(has_all);
     if membership.quorum(remains).is_lost() { Err(RejoinRefusal::NoQuorum) } else { Ok(()) }
 }

@@ -354,8 +354,7 @@ impl<S: Storage, R> Replica<S, R> {
         }
         self.events.push(Event::Tick);
         self.next_tick = next_tick;
-        let leader = self.core.leadership().leader;
-        self.core.set_short_retries(leader.is_some_and(|id| host.has_two_lanes(id)));
+        self.core.update_peers(|id| host.peer_facts(id));
         self.advance_leases(host);
         if self.log_is_full {
             host.start(Job::Log(LogRequest::Retry));

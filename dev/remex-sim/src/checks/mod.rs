@@ -56,39 +56,38 @@ mod watches;
 use std::collections::BTreeMap;
 
 use remex_command::{Index, Membership, NodeId, Proposal, Revision, Term};
-use remex_consensus::{Entry, EntryKind, HardState, Leadership, Message, Role};
+use remex_consensus::{Entry, EntryKind, HardState, Leadership, Message, Promise, Role};
 use remex_engine::Engine;
 use remex_state::{Retention, State};
 
 pub(crate) use self::acknowledged_writes::AcknowledgedWrites;
+use self::authorization::Authorization;
+use self::backups::Backups;
 pub(crate) use self::backups::ExpectedJob;
 pub(crate) use self::batches::check as check_batch;
 pub(crate) use self::command::{failure, is_outdated, rejection, results};
 pub(crate) use self::committed_log::CommittedLog;
-pub(crate) use self::expected_log::{EntryDigest, ExpectedLog};
-pub(crate) use self::expected_rules::ExpectedRules;
-pub(crate) use self::lost_disks::LostDisks;
-pub(crate) use self::memberships::Memberships;
-pub(crate) use self::watches::ExpectedWatch;
-
-use self::authorization::Authorization;
-use self::backups::Backups;
 use self::compaction_mark::CompactionMarks;
 use self::delete_steps::DeleteSteps;
 use self::election_safety::ElectionSafety;
 use self::equal_records::EqualRecords;
 use self::exactly_once::ExactlyOnce;
+pub(crate) use self::expected_log::{EntryDigest, ExpectedLog};
+pub(crate) use self::expected_rules::ExpectedRules;
 use self::forget::Erasures;
 use self::history_retention::HistoryRetention;
 use self::imports::Imports;
 use self::leases::Leases;
 use self::log_matching::LogMatching;
+pub(crate) use self::lost_disks::LostDisks;
+pub(crate) use self::memberships::Memberships;
 use self::monotonic_progress::MonotonicProgress;
 use self::queued_deletes::QueuedDeletes;
 use self::quorum_durability::LoggedChanges;
 use self::quotas::Quotas;
 use self::replay::Replay;
 use self::state_machine_safety::StateMachineSafety;
+pub(crate) use self::watches::ExpectedWatch;
 use crate::node_ids::ByNode;
 use crate::violation::{BrokenInvariant, CheckResult};
 
@@ -263,8 +262,12 @@ impl Checks {
 
     /// Checks that a node has synced what its message promises.
     pub(crate) fn sending(&self, node: NodeId, message: &Message) -> CheckResult {
-        let Message::Raft(raft) = message else { return Ok(()) };
-        promises_are_synced::check(node, &self.logs[node], raft.promise())
+        let promise = match message {
+            Message::Raft(raft) => raft.promise(),
+            &Message::Synced { term, index } => Promise::Entries { term, last: index },
+            _ => Promise::Nothing,
+        };
+        promises_are_synced::check(node, &self.logs[node], promise)
     }
 
     /// Records that the oldest `writes` writes of a node are synced.
@@ -363,7 +366,7 @@ impl Checks {
     /// Records the commit index of a node, and checks that a quorum has synced the committed entries.
     fn committed(&mut self, node: NodeId, commit: Index, leads: bool) -> CheckResult {
         // Any membership from this entry on may have formed the quorum. A leader uses the last one that it has applied. If a
-        // follower is the first to report a committed entry, the former leader has crashed, and may have used the membership
+        // follower is the first to report a committed entry, it has used an announcement, or the former leader has crashed. That may have used the membership
         // before the last change.
         let mut since = self.progress.applied(node);
         if !leads {

@@ -4,7 +4,9 @@
 use std::sync::{Arc, PoisonError};
 
 use remex_command::{Applied, Index, Key, NodeId, Proposal, Receipt};
-use remex_consensus::{ChangeRefusal, Core, Entry, HardState, Marks, Message, RaftMessage, Role};
+use remex_consensus::{
+    ChangeRefusal, Core, Entry, HardState, Marks, Message, PeerFacts, RaftMessage, Role,
+};
 use remex_replica::{
     AppliedEntry, Bug, Difference, EntryEffect, Host, Job, LogRequest, LogWrite, NeededLog,
     Response, SharedState, Space, StorageJob,
@@ -189,6 +191,10 @@ impl Host<SimulatedStorage, Requester> for SimulatedHost<'_> {
                     env.coverage.forwards_refused += 1;
                     Ok(())
                 }
+                Message::Synced { .. } => {
+                    env.coverage.announcements += 1;
+                    Ok(())
+                }
                 Message::Raft(raft) => check_size(raft, env),
                 Message::ReadResponse { .. }
                 | Message::Busy { .. }
@@ -213,8 +219,12 @@ impl Host<SimulatedStorage, Requester> for SimulatedHost<'_> {
         hub::schedule(self.hub, self.process.machine, self.env);
     }
 
-    fn has_two_lanes(&self, _: NodeId) -> bool {
-        self.env.settings.short_retries
+    fn peer_facts(&self, peer: NodeId) -> PeerFacts {
+        // During an upgrade, every second member counts as release 0.5.
+        let has_two_lanes = self.env.settings.is_upgraded || peer.get().is_multiple_of(2);
+        // These values are arbitrary, because any successor must be safe.
+        let majority_round_trip_us = Some(peer.get() % 3);
+        PeerFacts { has_two_lanes, is_preferred: false, majority_round_trip_us }
     }
 
     fn has_time_left(&self) -> bool {

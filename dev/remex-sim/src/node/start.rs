@@ -295,6 +295,10 @@ fn apply_start_bugs(bug: Option<PlantedBug>, config: &mut Config, start: &mut In
     config.bug = match bug {
         Some(PlantedBug::OutdatedUpdateAccepted) => Some(CoreBug::OutdatedUpdateAccepted),
         Some(PlantedBug::FalseAckBelieved) => Some(CoreBug::FalseAckBelieved),
+        Some(PlantedBug::ReadAtLeaderCommit) => Some(CoreBug::ReadAtLeaderCommit),
+        Some(PlantedBug::AnnouncedBeforeSync) => Some(CoreBug::AnnouncedBeforeSync),
+        Some(PlantedBug::OldTermCommittedEarly) => Some(CoreBug::OldTermCommittedEarly),
+        Some(PlantedBug::ShortcutDuringChange) => Some(CoreBug::ShortcutDuringChange),
         Some(_) | None => None,
     };
     if bug == Some(PlantedBug::HungLeaderStays) {

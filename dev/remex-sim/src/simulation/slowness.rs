@@ -48,7 +48,7 @@ impl Simulation {
         if has_narrow_links {
             let passage_us = PASSAGE_TIMEOUTS * timeout_us;
             env.network.bytes_per_second = Some(VALUE_BYTES as u64 * 1_000_000 / passage_us);
-            env.settings.short_retries = true;
+            env.settings.is_upgraded = true;
         }
         if has_slow_reads {
             env.settings.disk.read_us_max = READ_TIMEOUTS * timeout_us;

@@ -54,17 +54,34 @@ impl Core {
             return self.step_raft(response);
         }
         let follower = response.from;
+        let state = FollowerState::read_from(&response);
+        if let Some(synced) = state.synced {
+            self.announcements.record_report(&response, synced);
+        }
+        let now = self.now;
+        let mut has_responded_in_tick = false;
         if let Some(link) = self.link_to(NodeId(follower)) {
-            link.follower = FollowerState::read_from(&response);
+            link.follower = state;
+            has_responded_in_tick = link.responded_at.replace(now) == Some(now);
+        }
+        // Each round of reads causes a response, but one question about lost entries per tick is enough.
+        if has_responded_in_tick && self.mode_of(follower) == Some(ProgressState::Replicate) {
+            return self.step_without_sending(response);
         }
         let Some(empty_append) = self.empty_append_after_full_window(follower) else {
             return self.step_raft(response);
         };
-        // The Raft library must see the response, which can confirm reads. Only in the mode `Snapshot` does it send nothing.
+        self.step_without_sending(response);
+        self.raft.raft.msgs.push(empty_append);
+    }
+
+    /// Lets the Raft library see the heartbeat response of a follower to which it replicates, because that can confirm reads.
+    fn step_without_sending(&mut self, response: eraftpb::Message) {
+        let follower = response.from;
+        // Only in this mode does the library send nothing.
         self.set_mode(follower, ProgressState::Snapshot);
         self.step_raft(response);
         self.set_mode(follower, ProgressState::Replicate);
-        self.raft.raft.msgs.push(empty_append);
     }
 
     /// Returns a message that asks whether all sent entries have arrived, if the window of the follower is full.
@@ -89,6 +106,10 @@ impl Core {
             commit: raft.raft_log.committed,
             ..eraftpb::Message::default()
         })
+    }
+
+    pub(super) fn mode_of(&self, follower: u64) -> Option<ProgressState> {
+        self.raft.raft.prs().get(follower).map(|progress| progress.state)
     }
 
     fn set_mode(&mut self, follower: u64, mode: ProgressState) {

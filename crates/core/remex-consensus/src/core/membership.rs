@@ -43,7 +43,7 @@ use remex_model::{Member, MemberChange, MembershipChange, NodeId, ProposalId, Vo
 use super::Core;
 use crate::conf::{conf_change, is_same_membership};
 use crate::entry::payload;
-use crate::{ChangeRefusal, CoreBug, Effect, EntryKind, Progress};
+use crate::{ChangeRefusal, CoreBug, Effect, EntryKind};
 
 /// The leader promotes a learner that lacks at most this many committed entries.
 const PROMOTE_LAG_ENTRIES: u64 = 16;
@@ -104,7 +104,7 @@ impl Core {
 
     /// Returns whether a membership change is in progress. An uncommitted change in the log counts
     /// too.
-    fn is_changing(&self) -> bool {
+    pub(super) fn is_changing(&self) -> bool {
         self.membership.is_joint() || self.raft.raft.has_pending_conf()
     }
 
@@ -273,26 +273,5 @@ impl Core {
         self.membership = Arc::new(after);
         debug_assert!(!self.is_leader() || self.raft.raft.promotable(), "a leader is a voter");
         Ok(removed)
-    }
-
-    /// Transfers the leadership to `to`, or to the voter with the most complete log.
-    pub(super) fn transfer_leadership(&mut self, to: Option<NodeId>) {
-        // `progress` may be outdated, so the current role is checked too. On a follower, the Raft
-        // library would forward the transfer request to the leader.
-        if self.is_leader()
-            && let Some(member) = self.successor(to)
-        {
-            self.raft.transfer_leader(member.id.get());
-        }
-    }
-
-    /// Returns the reachable voter with the most complete log, except this node. Returns `None` on
-    /// a follower.
-    pub(super) fn successor(&self, to: Option<NodeId>) -> Option<Progress> {
-        let is_candidate = |member: &Progress| {
-            let is_voter = member.id != self.id() && member.active && member.role.is_voter();
-            is_voter && to.is_none_or(|to| to == member.id)
-        };
-        self.progress().into_iter().filter(is_candidate).max_by_key(|member| member.matched)
     }
 }

@@ -9,17 +9,21 @@
 //! | `election` | elections and their timeouts |
 //! | `flow_control` | how many entries a follower gets at a time |
 //! | `membership` | membership changes |
+//! | `shortcuts` | one round trip for the reads and writes of a follower |
 //! | `slowness` | which leaders are only slow, and which must be replaced |
 //! | `snapshot` | followers that need a snapshot |
+//! | `successor` | which voter gets the leadership in a transfer |
 //! | `validation` | messages that must not reach the Raft library |
 
 mod election;
 mod flow_control;
 mod membership;
 mod ready;
+mod shortcuts;
 mod slowness;
 mod snapshot;
 mod step;
+mod successor;
 #[cfg(test)]
 mod tests;
 mod validation;
@@ -32,7 +36,9 @@ use remex_model::{BatchTime, Index, Membership, NodeId, Term};
 use slog::{Discard, Logger, o};
 
 use self::membership::PendingLeave;
+use self::shortcuts::{Announcement, Announcements};
 use self::slowness::Slowness;
+use self::successor::RecentEnds;
 use crate::active_peers::ActivePeers;
 use crate::apply_queue::ApplyQueue;
 use crate::proposals::Proposals;
@@ -41,8 +47,8 @@ use crate::received_forwards::ReceivedForwards;
 use crate::tail::Tail;
 use crate::timeout::ElectionTimeout;
 use crate::{
-    Config, Effect, Event, FetchId, InitialState, Leadership, Mark, Marks, Message, Progress, Role,
-    StartError,
+    Config, Effect, Event, FetchId, InitialState, Leadership, Mark, Marks, Message, PeerFacts,
+    Progress, Role, StartError,
 };
 
 /// Number of heartbeats without a response after which a peer is inactive.
@@ -75,6 +81,10 @@ pub struct Core {
     short_timeout_until: u64,
     active_peers: ActivePeers,
     slowness: Slowness,
+    peers: BTreeMap<NodeId, PeerFacts>,
+    announcements: Announcements,
+    last_announcement: Announcement,
+    recent_ends: RecentEnds,
     apply_queue: ApplyQueue,
     leadership: Leadership,
     /// Last entry that was returned in [`Effect::Apply`].
@@ -135,6 +145,10 @@ impl Core {
             membership: Arc::new(start.membership),
             active_peers: ActivePeers::new(contact_ticks(&config)),
             slowness: Slowness::default(),
+            peers: BTreeMap::new(),
+            announcements: Announcements::default(),
+            last_announcement: Announcement::default(),
+            recent_ends: RecentEnds::default(),
             apply_queue: ApplyQueue::default(),
             leadership,
             applied: start.applied,
@@ -171,6 +185,8 @@ impl Core {
             self.handle_event(event, effects);
         }
         self.campaign_as_only_voter();
+        self.announce_synced(effects);
+        self.commit_announced();
         self.process_ready(effects);
         self.leave_joint_membership();
         self.submit_proposals(effects);
@@ -183,9 +199,10 @@ impl Core {
         self.apply_queue.len() > 0
     }
 
-    /// Sets whether the current leader understands the retry of a [`Message::Forward`] without its proposals.
-    pub fn set_short_retries(&mut self, are_understood: bool) {
-        self.proposals.has_short_retries = are_understood;
+    /// Replaces what this node knows about the other members. The caller repeats this at each tick.
+    pub fn update_peers(&mut self, facts_of: impl Fn(NodeId) -> PeerFacts) {
+        let members = self.membership.members().map(|(member, _)| member.id);
+        self.peers = members.map(|id| (id, facts_of(id))).collect();
     }
 
     /// Returns role, term and leader.
@@ -234,6 +251,7 @@ impl Core {
                 id,
                 role,
                 matched: Index(progress.matched),
+                announced: self.announcements.to(id),
                 active: self.is_active(id),
                 needs_snapshot: progress.state == ProgressState::Snapshot,
                 is_up_to_date: Index(progress.matched) >= self.commit(),
@@ -262,6 +280,10 @@ impl Core {
         self.config.id
     }
 
+    fn peer(&self, id: NodeId) -> PeerFacts {
+        self.peers.get(&id).copied().unwrap_or_default()
+    }
+
     fn send(&self, to: NodeId, message: Message, effects: &mut Vec<Effect>) {
         debug_assert!(to != self.id(), "a node sends no messages to itself");
         effects.push(Effect::Send { to, message });
@@ -285,7 +307,8 @@ impl Core {
             "a leader follows no other node"
         );
         self.leadership = now;
-        self.reads.restart_round();
+        self.reads.restart_rounds();
+        self.announcements = Announcements::default();
         self.slowness.links.clear();
         effects.push(Effect::Leadership(now));
     }

@@ -23,6 +23,7 @@ use remex_model::{Batch, Index, NodeId, Term};
 
 use super::membership::is_leave_entry;
 use super::{Core, HeldMessages};
+use crate::reads::round_of;
 use crate::tail::EntriesRequest;
 use crate::{Effect, Entry, EntryKind, FetchId, HardState, Message, RaftMessage};
 
@@ -40,6 +41,7 @@ impl Core {
         // Entries may be left from the last slice.
         self.apply(Vec::new(), effects);
         self.request_entries(effects);
+        self.finish_read_rounds(effects);
         // This comes last, because the entries that were just applied may be those for which reads wait.
         let sequences = self.reads.take_ready(self.applied);
         if !sequences.is_empty() {
@@ -63,8 +65,8 @@ impl Core {
         }
         // A read state reports that a quorum has confirmed a round of reads. Its context is the number of the round.
         for state in ready.take_read_states() {
-            if let Ok(context) = <[u8; 8]>::try_from(state.request_ctx.as_slice()) {
-                self.confirm_reads(u64::from_le_bytes(context), Index(state.index), effects);
+            if let Some(round) = round_of(&state.request_ctx) {
+                self.reads.confirm(round, Index(state.index));
             }
         }
         let committed = ready.take_committed_entries();

@@ -106,6 +106,7 @@ impl Core {
             has_synced_all: self.held.is_empty(),
             forwarded_batch,
             run_id: self.config.run_id,
+            synced: Some(Index(self.raft.raft.raft_log.persisted)),
         }
     }
 
@@ -180,8 +181,8 @@ impl Core {
         // The Raft library gives each attempt one election timeout.
         let is_due = hangs && waited_ticks.is_multiple_of(self.timeouts_to_ticks(1));
         let persisted = Index(self.raft.raft.raft_log.persisted);
-        if is_due && self.successor(None).is_some_and(|member| member.matched > persisted) {
-            self.transfer_leadership(None);
+        if is_due && let Some(successor) = self.successor(|member| member.matched > persisted) {
+            self.transfer_leadership(Some(successor));
         }
     }
 

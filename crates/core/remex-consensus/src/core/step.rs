@@ -18,6 +18,7 @@ use remex_command::{EncodedProposal, Proposal};
 use remex_model::{BatchBuilder, Index, NodeId, Term};
 
 use super::Core;
+use super::shortcuts::Announcement;
 use super::validation::Validation;
 use crate::proposals::Expired;
 use crate::reads::FollowerRead;
@@ -67,6 +68,7 @@ impl Core {
     fn tick(&mut self, effects: &mut Vec<Effect>) {
         self.now += 1;
         self.active_peers.tick();
+        self.recent_ends.record(self.last_index());
         self.slowness.leader_silent_ticks += 1;
         self.tick_election();
         if self.is_leader() {
@@ -91,12 +93,12 @@ impl Core {
         }
         let Some(leader) = self.leadership.leader else { return };
         let retry_ticks = self.config.retry_ticks;
+        self.proposals.has_short_retries = self.peer(leader).has_two_lanes;
         for forward in self.proposals.retries(self.leadership.term, self.now, retry_ticks) {
             self.send(leader, forward, effects);
         }
         if let Some(context) = self.reads.retry(self.now, retry_ticks) {
-            let run_id = self.config.run_id;
-            self.send(leader, Message::ReadRequest { run_id, context }, effects);
+            self.send(leader, self.read_request(leader, context), effects);
         }
     }
 
@@ -111,15 +113,20 @@ impl Core {
                     self.proposals.refuse_forward(batch);
                 }
             }
-            Message::ReadRequest { run_id, context } => {
-                if self.leadership.role == Role::Leader {
-                    self.reads.add_follower_read(FollowerRead { peer: from, run_id, context });
-                }
+            Message::ReadRequest { run_id, context, term } => {
+                self.handle_read_request(
+                    FollowerRead { peer: from, run_id, context },
+                    term,
+                    effects,
+                );
             }
             Message::ReadResponse { run_id, context, index } => {
                 if self.is_response_of_leader(from, run_id) {
                     self.reads.confirm(context, index);
                 }
+            }
+            Message::Synced { term, index } => {
+                self.handle_announcement(from, Announcement { term, index })
             }
             Message::Busy { term } => self.handle_busy(from, term),
             Message::Receiving { bytes } => self.handle_receiving(from, bytes),
@@ -174,10 +181,14 @@ impl Core {
         self.end_empty_probe(&response);
         // A leader that is losing its vote must commit no more entries, and hands the leadership to a remaining voter.
         if self.is_leaving_leader() {
-            self.acknowledge_without_commit(from, response, effects);
-        } else {
-            self.step_raft(response);
+            return self.acknowledge_without_commit(from, response, effects);
         }
+        let earlier_messages = self.raft.raft.msgs.len();
+        self.step_raft(response);
+        // After a commit, the library sends the new index to all followers, and each of them would respond.
+        let mut new_messages = self.raft.raft.msgs.split_off(earlier_messages);
+        new_messages.retain(|message| !self.repeats_announcement(message));
+        self.raft.raft.msgs.append(&mut new_messages);
     }
 
     /// Passes a message to the Raft library.
@@ -253,6 +264,7 @@ impl Core {
         if !self.reads.has_waiting() {
             return;
         }
+        let announced = self.last_announced();
         if self.leadership.role == Role::Leader {
             // A new leader does not know the commit index of its predecessor before it has
             // committed an entry itself (Raft §8). Until then the Raft library would ignore the
@@ -260,12 +272,11 @@ impl Core {
             if !self.raft.raft.commit_to_current_term() {
                 return;
             }
-            let Some(context) = self.reads.start_round(self.now) else { return };
+            let Some(context) = self.reads.start_round(self.now, announced) else { return };
             self.raft.read_index(context.to_le_bytes().to_vec());
         } else if let Some(leader) = self.leadership.leader {
-            let Some(context) = self.reads.start_round(self.now) else { return };
-            let run_id = self.config.run_id;
-            self.send(leader, Message::ReadRequest { run_id, context }, effects);
+            let Some(context) = self.reads.start_round(self.now, announced) else { return };
+            self.send(leader, self.read_request(leader, context), effects);
         }
     }
 
@@ -285,11 +296,30 @@ impl Core {
         }
     }
 
-    /// Handles the end of a round of heartbeats on the leader, and responds to the followers whose reads it has confirmed.
-    pub(super) fn confirm_reads(&mut self, round: u64, index: Index, effects: &mut Vec<Effect>) {
-        for FollowerRead { peer, run_id, context } in self.reads.confirm(round, index) {
-            self.send(peer, Message::ReadResponse { run_id, context, index }, effects);
+    /// Ends the confirmed rounds of reads whose index is committed, and responds to the followers in them.
+    pub(super) fn finish_read_rounds(&mut self, effects: &mut Vec<Effect>) {
+        while let Some(round) = self.reads.oldest_confirmed() {
+            // Announcements after the start of the round cannot concern its reads.
+            let at_followers =
+                round.announced.min(self.announcements.commit_max_before(round.context));
+            let index = round.index.max(at_followers);
+            if index > self.commit() {
+                return;
+            }
+            for read in self.reads.finish_oldest(index) {
+                self.respond_to_read(read, index, effects);
+            }
         }
+    }
+
+    pub(super) fn respond_to_read(
+        &self,
+        read: FollowerRead,
+        index: Index,
+        effects: &mut Vec<Effect>,
+    ) {
+        let FollowerRead { peer, run_id, context } = read;
+        self.send(peer, Message::ReadResponse { run_id, context, index }, effects);
     }
 
     /// Asks the Raft library for the role. `self.leadership` follows it only after all events of a turn, and an earlier

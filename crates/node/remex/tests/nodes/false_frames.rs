@@ -77,9 +77,15 @@ impl Fuzzer {
             1 => Message::Forward { run_id, batch, term: Term(self.term), commands: Vec::new() }
                 .encode(&mut out),
             2 => Message::ForwardRefused { run_id, batch }.encode(&mut out),
-            3 => Message::ReadRequest { run_id, context: batch }.encode(&mut out),
+            3 => Message::ReadRequest {
+                run_id,
+                context: batch,
+                term: self.random.bool().then_some(Term(self.term)),
+            }
+            .encode(&mut out),
             4 => Message::ReadResponse { run_id, context: batch, index: Index(number) }
                 .encode(&mut out),
+            5 => Message::Synced { term: Term(self.term), index: Index(number) }.encode(&mut out),
             _ => {
                 return Some(self.raft_message())
                     .filter(|it| Message::decode(it.clone().into()).is_ok());

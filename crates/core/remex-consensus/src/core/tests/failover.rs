@@ -181,3 +181,36 @@ fn held_responses_are_limited_while_the_disk_hangs() {
     cluster.tick(2);
     assert_eq!(cluster.commands(follower), cluster.commands(leader));
 }
+
+/// Returns a cluster under n1 in which n2 is near a majority, and n3 is far from one.
+fn cluster_with_far_member() -> Cluster {
+    let mut cluster = Cluster::new(3);
+    let leader = cluster.leader();
+    cluster.handle(leader, Event::Transfer { to: Some(NodeId(1)) });
+    for (id, round_trip_us) in [(2, 1_000), (3, 40_000)] {
+        let facts =
+            PeerFacts { majority_round_trip_us: Some(round_trip_us), ..PeerFacts::default() };
+        cluster.facts.insert(NodeId(id), facts);
+    }
+    cluster.tick(5);
+    cluster
+}
+
+#[test]
+fn near_voter_is_the_successor_until_it_lags() {
+    let mut cluster = cluster_with_far_member();
+    cluster.slow.push(NodeId(2));
+    cluster.propose(1, 1);
+    assert_eq!(cluster.node(1).core.successor(|_| true), Some(NodeId(2)));
+    cluster.tick(5);
+    cluster.handle(1, Event::Transfer { to: None });
+    assert_eq!(cluster.leader_now(), Some(3));
+}
+
+#[test]
+fn preferred_voter_is_the_successor_although_it_is_far() {
+    let mut cluster = cluster_with_far_member();
+    cluster.facts.get_mut(&NodeId(3)).unwrap().is_preferred = true;
+    cluster.handle(1, Event::Transfer { to: None });
+    assert_eq!(cluster.leader_now(), Some(3));
+}

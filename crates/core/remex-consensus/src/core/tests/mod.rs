@@ -26,7 +26,7 @@ use super::Core;
 use crate::timeout::mix;
 use crate::{
     ChangeRefusal, Config, Effect, Entry, EntryKind, Event, HardState, InitialState, Lane, Message,
-    Role,
+    PeerFacts, Role,
 };
 
 fn member(id: u64) -> Member {
@@ -180,6 +180,8 @@ struct Cluster {
     disconnected: Vec<NodeId>,
     /// Nodes in this list can only reach each other.
     partition: Vec<NodeId>,
+    /// Nodes in this list receive messages, but their own are lost.
+    muted: Vec<NodeId>,
     /// The data lane from and to this node delivers nothing. Its messages wait in `delayed`.
     stalled: Option<NodeId>,
     delayed: VecDeque<(NodeId, Event)>,
@@ -187,6 +189,10 @@ struct Cluster {
     disconnect_after: Option<(usize, NodeId)>,
     /// Requests for old entries return no entries, as if the log had just been trimmed.
     has_no_old_entries: bool,
+    /// The nodes take each other for release 0.5, so they use no shortcuts.
+    is_plain_raft: bool,
+    /// What all nodes know about some members.
+    facts: BTreeMap<NodeId, PeerFacts>,
     /// State of the random generator. With a generator, the network loses, duplicates and reorders
     /// messages.
     random: Option<u64>,
@@ -266,6 +272,8 @@ impl Cluster {
     fn handle_all(&mut self, mut queue: VecDeque<(NodeId, Event)>) {
         while let Some((id, event)) = queue.pop_front() {
             let Some(node) = self.nodes.get_mut(&id) else { continue };
+            let default = PeerFacts { has_two_lanes: !self.is_plain_raft, ..PeerFacts::default() };
+            node.core.update_peers(|id| self.facts.get(&id).copied().unwrap_or(default));
             let mut effects = Vec::new();
             node.core.handle([event], BatchTime::default(), &mut effects);
             while node.core.has_entries_to_apply() {
@@ -291,8 +299,15 @@ impl Cluster {
     }
 
     fn connects(&self, from: NodeId, to: NodeId) -> bool {
+        if self.muted.contains(&from) {
+            return false;
+        }
         let is_disconnected = self.disconnected.contains(&to) || self.disconnected.contains(&from);
         !is_disconnected && self.partition.contains(&from) == self.partition.contains(&to)
+    }
+
+    fn is_stalled(&self, from: NodeId, to: NodeId, message: &Message) -> bool {
+        message.lane() == Lane::Data && (self.stalled == Some(from) || self.stalled == Some(to))
     }
 
     fn carry_out(&mut self, id: NodeId, effect: Effect, queue: &mut VecDeque<(NodeId, Event)>) {
@@ -301,8 +316,7 @@ impl Cluster {
         let node = self.nodes.get_mut(&id).unwrap();
         match effect {
             Effect::Send { to, message } => {
-                let is_stalled = self.stalled == Some(id) || self.stalled == Some(to);
-                if is_stalled && message.lane() == Lane::Data {
+                if self.is_stalled(id, to, &message) {
                     self.delayed.push_back((to, Event::Message { from: id, message }));
                 } else if self.connects(id, to) {
                     let mut bytes = Vec::new();

@@ -38,6 +38,7 @@ impl Cluster {
             Event::Message { message: Message::Forward { commands, .. }, .. } => {
                 commands.iter().map(|proposed| proposed.command.len()).sum()
             }
+            Event::Message { message: Message::Synced { .. }, .. } => 0,
             other => panic!("{other:?} is in the data lane"),
         });
         sizes.sum()
@@ -185,7 +186,6 @@ fn repeated_probes_carry_no_long_entries() {
 fn forwarded_write_is_applied_once_whether_it_is_late_lost_or_overtaken() {
     for fate in ["late", "lost", "overtaken"] {
         let (mut cluster, leader, [follower, _]) = start();
-        cluster.node_mut(follower).core.set_short_retries(true);
         cluster.stalled = Some(NodeId(follower));
         cluster.propose_bytes(follower, 1, 10_000);
         cluster.tick(50);

@@ -309,6 +309,7 @@ mod tests {
                 is_up_to_date: !lagging.contains(&of.id.get()),
                 received_bytes: 0,
                 has_stalled_link: false,
+                announced: Index(0),
             };
         let check = |of: &Membership, id: u64, gone: &[u64], lagging: &[u64]| {
             let progress: Vec<Progress> =

@@ -161,6 +161,7 @@ mod tests {
                 is_up_to_date: matched == last,
                 received_bytes: 0,
                 has_stalled_link: false,
+                announced: Index(0),
             };
             lags.update(&[progress], Index(last), start + Duration::from_millis(100) * *step)
         };
@@ -189,6 +190,7 @@ mod tests {
                     is_up_to_date: false,
                     received_bytes: 0,
                     has_stalled_link: false,
+                    announced: Index(0),
                 };
                 let progress: Vec<Progress> = (1..).zip(speeds).map(member).collect();
                 lags.update(&progress, Index(3 * step), start + Duration::from_millis(100 * step));

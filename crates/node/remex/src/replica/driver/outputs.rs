@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::sync::mpsc::Sender;
 use std::time::{Duration, Instant};
 
-use remex_consensus::{Core, Lane, Leadership, Marks, Message, Role};
+use remex_consensus::{Core, Lane, Leadership, Marks, Message, PeerFacts, Role};
 use remex_model::{Error, ErrorCode, Index, LogTime, Membership, NodeId};
 use remex_replica::{
     AppliedEntry, Difference, Ending, EntryEffect, Host, Job, NeededLog, Replica, Response,
@@ -143,8 +143,8 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
         self.hub.needs_previous() || Arc::strong_count(&self.limits.needs_previous) > 1
     }
 
-    fn has_two_lanes(&self, peer: NodeId) -> bool {
-        self.cluster.peers().get(&peer).is_some_and(|peer| peer.has_two_lanes())
+    fn peer_facts(&self, peer: NodeId) -> PeerFacts {
+        PeerFacts { has_two_lanes: self.has_two_lanes(peer), ..PeerFacts::default() }
     }
 
     fn has_time_left(&self) -> bool {
@@ -245,6 +245,10 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
 }
 
 impl OutputHandler {
+    fn has_two_lanes(&self, peer: NodeId) -> bool {
+        self.cluster.peers().get(&peer).is_some_and(|peer| peer.has_two_lanes())
+    }
+
     /// Writes down which entries are about to be applied to the state; the consensus already counts them as applied.
     /// The log alone would not show after a crash that they were committed, and clients could then read older data than they
     /// have already seen.

@@ -55,7 +55,8 @@ pub(super) fn effect(cluster: &Cluster, node: NodeId, effect: &Effect) -> Option
     let id = name(node);
     let line = match effect {
         Effect::Send { to, message } => {
-            let lost = if cluster.connects(node, *to) { "" } else { " (lost)" };
+            let is_stalled = cluster.is_stalled(node, *to, message);
+            let lost = if cluster.connects(node, *to) && !is_stalled { "" } else { " (lost)" };
             format!("{id} → {}: {}{lost}", name(*to), describe_message(message))
         }
         Effect::Persist { hard_state, entries, .. } => {
@@ -185,6 +186,12 @@ fn describe_message(message: &Message) -> String {
         Message::Busy { .. } | Message::Receiving { .. } | Message::Resigned { .. } => {
             message.name().to_owned()
         }
+        Message::Synced { term, index } => {
+            format!("announcement: term {term}, synced up to entry {index}")
+        }
+        Message::ReadRequest { context, term: Some(term), .. } => {
+            format!("read request {context}: term {term}")
+        }
         Message::ReadRequest { context, .. } => format!("read request {context}"),
         Message::ReadResponse { context, index, .. } => {
             format!("read response {context}: read after applying entry {index}")
@@ -238,6 +245,6 @@ fn describe_raft(message: &eraftpb::Message) -> String {
 
 /// Returns the number of the group of linearizable reads that a heartbeat confirms.
 fn round(message: &eraftpb::Message) -> String {
-    let round = <[u8; 8]>::try_from(&message.context[..]).map(u64::from_le_bytes);
+    let round = crate::reads::round_of(&message.context);
     round.map_or(String::new(), |round| format!(", read round {round}"))
 }

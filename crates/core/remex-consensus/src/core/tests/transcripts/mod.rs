@@ -99,11 +99,14 @@ impl Runner {
         match command {
             "cluster" => {
                 *cluster = Cluster::new(words[0].parse().unwrap());
+                cluster.is_plain_raft = true;
                 if let ["leader", leader] = words[1..] {
                     cluster.time_out(&[node_id(leader)]);
                 }
                 cluster.transcript = Some(Transcript::default());
             }
+            "shortcuts" => cluster.is_plain_raft = false,
+            "mute" => cluster.muted = nodes(),
             "start" => cluster.join(node(0)),
             "timeout" => cluster.time_out(&nodes()),
             "tick" | "wait" => {
@@ -134,7 +137,11 @@ impl Runner {
                 }
             }
             "partition" => cluster.partition = nodes(),
-            "heal" => cluster.partition.clear(),
+            "heal" => {
+                cluster.partition.clear();
+                cluster.muted.clear();
+            }
+            "stall" => cluster.stalled = nodes().pop(),
             "slow" => cluster.slow = nodes(),
             "sync" => cluster.sync(node(0)),
             "trim" => cluster.trim(node(0), words[1].parse().unwrap()),

@@ -245,6 +245,11 @@ impl Server {
         self.options.memory_bytes_max
     }
 
+    /// Returns whether at least half of the memory for requests is free, so that one may take more to save work.
+    pub fn has_spare_memory(&self) -> bool {
+        self.memory.is_mostly_free()
+    }
+
     /// Reserves memory for a request whose class has no [`Class::memory`](crate::Class::memory). The request must not have
     /// another reservation, because it could wait for its own memory.
     ///

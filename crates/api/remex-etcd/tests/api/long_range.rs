@@ -98,6 +98,21 @@ async fn slow_reader_gets_one_revision_and_holds_little_memory() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn page_stays_in_memory_only_while_half_of_it_is_free() {
+    let cluster = filled(48, u64::MAX).await;
+    for (limit, is_in_memory) in [(13, true), (24, false)] {
+        let client = cluster.client(0).await;
+        let (sender, mut receiver) = client.open(method::RANGE).await.unwrap();
+        sender.send_last(&RangeRequest { limit, ..all() }).unwrap();
+        soon(receiver.wait_for_headers()).await.unwrap();
+        assert_eq!(reserved_bytes(&cluster).await > 3 * MIB, is_in_memory, "{limit}");
+        assert!(soon(receiver.next()).await.unwrap().unwrap().more);
+        let is_released = async || reserved_bytes(&cluster).await <= MIB / 4;
+        wait::until_async("released memory", is_released).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn lost_revision_ends_the_response_with_an_error() {
     // The gateway's response must be longer than the buffers of both sockets.
     let cluster = filled(128, 0).await;

@@ -90,6 +90,10 @@ impl RequestMemory {
         }
     }
 
+    pub(crate) fn is_mostly_free(&self) -> bool {
+        self.budget.reserved() <= self.budget.max as usize / 2
+    }
+
     /// Returns the budget for a new connection.
     pub(crate) fn of_connection(&self) -> Budget {
         Budget::new(self.budget.max as usize / 8)

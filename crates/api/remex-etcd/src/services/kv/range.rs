@@ -9,7 +9,7 @@ use remex_ops::range::{self, LongRange, Query, Selection, SortField};
 use super::range_response::{self, item_bytes};
 use crate::context::Context;
 use crate::convert;
-use crate::frame::{Encoded, Reply};
+use crate::frame::{Encoded, Encoding, Reply};
 use crate::proto::{RangeRequest, RangeResponse, sort_order, sort_target};
 use crate::status::Status;
 
@@ -54,10 +54,14 @@ impl<'a> Read<'a> {
         Ok(Self { context, keys, at, query, consistency })
     }
 
-    /// Reads all keys into memory, unless they need more than `bytes_max`.
+    /// Reads all keys into memory, unless they need more than `bytes_max`. A page may exceed that while memory is spare.
     async fn in_memory(&self, call: &Call, bytes_max: usize) -> Result<Reply, Status> {
         let Self { context, keys, at, query, .. } = self;
-        let claim = |bytes| match bytes > bytes_max {
+        // An API server of Kubernetes starts with pages of 10,000 objects. Each would be read three times: here, for its
+        // length, and in parts. A range without a limit is often too long for any memory, so it gives up early.
+        let is_grpc_page = query.limit < usize::MAX && context.encoding == Encoding::Protobuf;
+        let may_exceed = || is_grpc_page && context.api.server.has_spare_memory();
+        let claim = |bytes| match bytes > bytes_max && !may_exceed() {
             true => Err(Status::needs_memory(bytes)),
             false => claim(context, bytes),
         };

@@ -7,6 +7,7 @@
 mod chaos;
 mod failover;
 mod membership;
+mod model;
 mod replication;
 mod slowness;
 mod snapshot;

@@ -8,6 +8,7 @@
 //! Every program begins as a [`new_command`]. It then runs in the background as a [`Process`], or to its end for a
 //! [`CommandOutput`].
 
+mod delay_line;
 mod node;
 mod nodes;
 mod output;
@@ -16,6 +17,7 @@ pub mod ports;
 mod process;
 mod signals;
 
+pub use delay_line::DelayLine;
 pub use node::{Node, wait_for_log_line};
 pub use nodes::{Cluster, Plan};
 pub use output::CommandOutput;

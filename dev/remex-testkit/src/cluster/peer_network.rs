@@ -1,9 +1,9 @@
-//! A network between the nodes of a cluster that a test can cut, also in one direction, or make narrow.
+//! A network between the nodes of a cluster that a test can cut or delay, also in one direction, or make narrow.
 //!
 //! Each node advertises the address of a proxy, which passes the connections on to the node. The proxy knows which node has
 //! opened a connection, because the first message contains the advertised address of that node.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 
-use super::Cluster;
+use super::{Cluster, DelayLine};
 
 /// Length of the header of a message. The header starts with the length of the rest, as a little-endian `u32`.
 const HEADER_BYTES: usize = 8;
@@ -45,6 +45,8 @@ struct State {
     blocks_long_messages_of: Option<usize>,
     /// The time that each connection needs for a full part.
     part_delay: Duration,
+    /// The time that data needs from the first to the second node.
+    delays: BTreeMap<(usize, usize), Duration>,
     closed: bool,
 }
 
@@ -83,6 +85,11 @@ impl PeerNetwork {
         self.shared.change(|state| state.cuts.insert((from, to)));
     }
 
+    /// Delays the data from one node to another, whichever of them has opened the connection.
+    pub fn delay(&self, from: usize, to: usize, delay: Duration) {
+        self.shared.change(|state| state.delays.insert((from, to), delay));
+    }
+
     /// Stops each connection that a node has opened at its first long message, like a network that loses large packets.
     pub fn block_long_messages(&self, from: usize) {
         self.shared.change(|state| state.blocks_long_messages_of = Some(from));
@@ -94,7 +101,7 @@ impl PeerNetwork {
         self.shared.change(|state| state.part_delay = part_delay);
     }
 
-    /// Ends all faults. The connections continue with the data that has waited.
+    /// Ends all faults and delays. The connections continue with the data that has waited.
     pub fn heal(&self) {
         self.shared.change(|state| *state = State::default());
     }
@@ -136,6 +143,11 @@ impl Shared {
         thread::sleep(delay);
     }
 
+    fn delay(&self, direction: (usize, usize)) -> Duration {
+        let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        state.delays.get(&direction).copied().unwrap_or_default()
+    }
+
     /// Accepts connections to a node.
     fn accept(self: Arc<Self>, listener: &TcpListener, target: (usize, SocketAddr)) {
         for stream in listener.incoming() {
@@ -169,26 +181,33 @@ impl Shared {
         server.write_all(&first)?;
         let back = (server.try_clone()?, client.try_clone()?);
         let shared = Arc::clone(&self);
-        thread::spawn(move || shared.copy(back, link));
-        self.copy((client, server), link);
+        thread::spawn(move || shared.copy(back, link, (to, from)));
+        self.copy((client, server), link, (from, to));
         Ok(())
     }
 
     /// Passes data on until one side closes the connection. Then closes both sides.
-    fn copy(&self, (mut from, mut to): (TcpStream, TcpStream), link: (usize, usize)) {
+    ///
+    /// `link` begins with the node that has opened the connection, and `direction` with the node that sends this data.
+    fn copy(
+        &self,
+        (mut from, to): (TcpStream, TcpStream),
+        link: (usize, usize),
+        direction: (usize, usize),
+    ) {
+        let line = DelayLine::new(to);
         let mut buffer = [0; PART_BYTES];
         while let Ok(bytes @ 1..) = from.read(&mut buffer) {
             if bytes == PART_BYTES {
                 self.delay_part(link.0);
             }
-            if !self.wait_open(link) || to.write_all(&buffer[..bytes]).is_err() {
+            if !self.wait_open(link) || line.send(&buffer[..bytes], self.delay(direction)).is_err()
+            {
                 break;
             }
         }
-        for stream in [from, to] {
-            // An error means that the connection is closed already.
-            stream.shutdown(Shutdown::Both).ok();
-        }
+        // The line closes the other side. An error means that the connection is closed already.
+        from.shutdown(Shutdown::Both).ok();
     }
 }
 

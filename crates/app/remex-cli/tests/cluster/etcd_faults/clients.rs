@@ -65,6 +65,7 @@ impl Clients {
                 callers.push(runtime.spawn(client().read_and_write(node)));
             }
         }
+        callers.push(runtime.spawn(client().write_and_read_elsewhere()));
         watchers.push(runtime.spawn(client().watch_past()));
         watchers.extend((0..WATCHERS).map(|id| runtime.spawn(client().watch_and_resume(id))));
         Self { runtime, shared, callers, watchers }
@@ -167,6 +168,25 @@ impl Client {
                 }
                 shared.wait_for_beat().await;
             }
+        }
+    }
+
+    /// Reads on another node as soon as a put is acknowledged, when that node may not know of the commit yet.
+    async fn write_and_read_elsewhere(mut self) {
+        let shared = Arc::clone(&self.shared);
+        loop {
+            shared.wait_for_beat().await;
+            let node = self.random.usize(..NODES);
+            let other = choose_other_node(node, &mut self.random);
+            let key = KEYS[self.random.usize(..KEYS.len())];
+            let put = Request::Put(key, self.choose_value());
+            let calls = async {
+                // The reader connects first, so that no time passes between the two calls.
+                let reader = shared.recorder.connect(other).await?;
+                shared.recorder.call(node, put).await?;
+                reader.call(Request::Read(KEYS)).await
+            };
+            shared.within_writes(WRITES_PER_CALL_MAX, calls).await;
         }
     }
 

@@ -11,7 +11,7 @@ use super::recorder::Recorder;
 use super::recording::{FIRST_REVISION, Notification, Recording, revision_of};
 use super::request::{KEYS, Request, Response};
 use super::{NODES, start_as_etcd};
-use crate::cluster::start;
+use crate::cluster::{prepare, start};
 
 // The positions of the calls in `RECORDING`.
 const FIRST_READ: usize = 1;
@@ -30,7 +30,8 @@ static RECORDING: LazyLock<Recording> = LazyLock::new(record);
 /// Records fixed calls on one node. Each watch gets one response for each of the revisions 2 to 5, and then progress.
 #[tokio::main(flavor = "current_thread")]
 async fn record() -> Recording {
-    let cluster = start_as_etcd(1);
+    let mut cluster = prepare(1);
+    start_as_etcd(&mut cluster);
     let recorder = Recorder::new(&cluster);
     let connection = recorder.connect(0).await.unwrap();
     let watches = [(KEYS, FIRST_REVISION), (&KEYS[..1], FIRST_REVISION)];

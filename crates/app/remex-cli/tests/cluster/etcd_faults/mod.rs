@@ -5,7 +5,7 @@
 //! - `falsified` shows that each check can fail.
 //!
 //! Every step waits for progress of the clients, so a slow machine tests the same situations as a fast one. The seed
-//! determines the faults and the choices of the clients, but not how the processes interleave.
+//! determines the faults, the delays and the choices of the clients, but not how the processes interleave.
 //!
 //! The test leaves out leases, users, network partitions and changes of the membership.
 
@@ -17,10 +17,11 @@ mod recording;
 mod request;
 mod timeline;
 
+use std::time::Duration;
 use std::{env, fs};
 
 use fastrand::Rng;
-use remex_testkit::cluster::{Cluster, new_command};
+use remex_testkit::cluster::{Cluster, PeerNetwork, new_command};
 use remex_testkit::wait;
 
 use self::clients::{Clients, WRITES_PER_CALL_MAX};
@@ -33,6 +34,16 @@ const NODES: usize = 3;
 /// Number of writes during a fault, and after it. The clients of a paused node give up at least one call in this time, so
 /// the node resumes with requests that were sent after writes which it has missed.
 const WRITES_PER_STEP: usize = 2 * WRITES_PER_CALL_MAX;
+
+/// The delays of the six directions between the nodes, which the seed shuffles.
+const DELAYS_MS: [u64; NODES * (NODES - 1)] = [1, 1, 5, 5, 20, 20];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Links {
+    Direct,
+    /// A follower can then know of a commit long before the leader or the other follower does.
+    UnequalDelays,
+}
 
 #[derive(Clone, Copy, Debug)]
 enum Fault {
@@ -56,29 +67,41 @@ const FAULTS: [Fault; 7] = [
 
 #[test]
 fn reads_writes_and_watches_stay_correct_while_a_leader_is_killed_and_paused() {
-    check_faults(1, &[Fault::KillLeader, Fault::PauseLeader]);
+    check_faults(1, &[Fault::KillLeader, Fault::PauseLeader], Links::Direct);
 }
 
 #[test]
 #[ignore = "slow"]
-#[expect(clippy::print_stdout, reason = "the test harness shows the output of a failed test")]
 fn reads_writes_and_watches_stay_correct_while_nodes_are_killed_and_paused() {
+    check_seeds(Links::Direct);
+}
+
+#[test]
+#[ignore = "slow"]
+fn reads_writes_and_watches_stay_correct_under_faults_with_unequal_delays() {
+    check_seeds(Links::UnequalDelays);
+}
+
+#[expect(clippy::print_stdout, reason = "the test harness shows the output of a failed test")]
+fn check_seeds(links: Links) {
     let number = |name| env::var(name).map_or(1, |text| text.parse::<u64>().unwrap());
     let first = number("REMEX_FAULTS_SEED");
     for seed in first..first + number("REMEX_FAULTS_RUNS") {
         println!("REMEX_FAULTS_SEED={seed}");
-        check_faults(seed, &FAULTS);
+        check_faults(seed, &FAULTS, links);
     }
 }
 
 #[expect(clippy::print_stdout, reason = "the test harness shows the output of a failed test")]
-fn check_faults(seed: u64, faults: &[Fault]) {
+fn check_faults(seed: u64, faults: &[Fault], links: Links) {
     let mut random = Rng::with_seed(seed);
     let mut faults = faults.to_vec();
     random.shuffle(&mut faults);
     println!("{faults:?}");
 
-    let mut cluster = start_as_etcd(NODES);
+    let mut cluster = prepare(NODES);
+    let _network = (links == Links::UnequalDelays).then(|| delay_links(&mut cluster, &mut random));
+    start_as_etcd(&mut cluster);
     let clients = Clients::start(&cluster, &mut random);
     // The first compaction raises the cluster version, which needs all members.
     clients.wait_for_more(&Sighting::ROUTINE, 1);
@@ -139,11 +162,24 @@ fn choose_other_node(node: usize, random: &mut Rng) -> usize {
     (node + random.usize(1..NODES)) % NODES
 }
 
-fn start_as_etcd(nodes: usize) -> Cluster {
-    let mut cluster = prepare(nodes);
-    start_stopped_nodes(&mut cluster);
+#[expect(clippy::print_stdout, reason = "the test harness shows the output of a failed test")]
+fn delay_links(cluster: &mut Cluster, random: &mut Rng) -> PeerNetwork {
+    let network = PeerNetwork::attach(cluster).unwrap();
+    let mut delays_ms = DELAYS_MS.to_vec();
+    random.shuffle(&mut delays_ms);
+    for from in 0..NODES {
+        for to in (0..NODES).filter(|to| *to != from) {
+            let delay = Duration::from_millis(delays_ms.pop().unwrap());
+            println!("n{} to n{}: {delay:?}", from + 1, to + 1);
+            network.delay(from, to, delay);
+        }
+    }
+    network
+}
+
+fn start_as_etcd(cluster: &mut Cluster) {
+    start_stopped_nodes(cluster);
     cluster.nodes().iter().for_each(wait_for_settings);
-    cluster
 }
 
 /// The nodes get the command line of etcd, because only that sets the interval of progress notifications.

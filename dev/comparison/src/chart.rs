@@ -4,13 +4,13 @@ use crate::cluster::Target;
 use crate::results::Results;
 use crate::tables::RATES;
 
-const WIDTH: f64 = 780.0;
+pub(crate) const WIDTH: f64 = 780.0;
 /// The edges of the area that has the bars.
-const LEFT: f64 = 240.0;
+pub(crate) const LEFT: f64 = 240.0;
 const RIGHT: f64 = WIDTH - 56.0;
 const TOP: f64 = 84.0;
-const ROW_HEIGHT: f64 = 36.0;
-const BAR_HEIGHT: f64 = 13.0;
+pub(crate) const ROW_HEIGHT: f64 = 36.0;
+pub(crate) const BAR_HEIGHT: f64 = 13.0;
 
 /// The chart has its own background, so it stays readable if a page has another theme than the system.
 pub(crate) const STYLE: &str = "\
@@ -18,7 +18,7 @@ svg{--back:#fff;--text:#1f2328;--grid:#d8dee4;--grpc:#0b62c4;--http:#e08a1e}
 @media(prefers-color-scheme:dark){svg{--back:#0d1117;--text:#e6edf3;--grid:#30363d;--grpc:#4493f8;--http:#f0b35a}}
 text{font:13px system-ui,sans-serif;fill:var(--text)}
 .title{font-size:16px;font-weight:600}.value{font-size:12px}.end{text-anchor:end}.middle{text-anchor:middle}
-.back{fill:var(--back)}.spread{fill:var(--text)}.grpc{fill:var(--grpc)}.http{fill:var(--http)}
+.back{fill:var(--back)}.spread{fill:var(--text)}.grpc{fill:var(--grpc)}.http{fill:var(--http)}.other{fill:#8c959f}
 .grid{stroke:var(--grid)}.etcd{stroke:var(--text);stroke-width:1.5;stroke-dasharray:4 3}";
 
 const SERIES: [(Target, &str); 2] = [(Target::Grpc, "grpc"), (Target::Http, "http")];
@@ -50,14 +50,8 @@ pub(crate) fn draw(results: &Results) -> String {
         format!(r#"<line class="{class}" x1="{x:.1}" x2="{x:.1}" y1="{TOP}" y2="{bottom}"/>"#)
     };
 
-    let height = bottom + 54.0;
-    let mut parts = vec![
-        format!(
-            r#"<svg xmlns="http://www.w3.org/2000/svg" role="img" width="{WIDTH}" height="{height}" viewBox="0 0 {WIDTH} {height}">"#
-        ),
-        format!("<title>{TITLE}</title>\n<style>\n{STYLE}\n</style>"),
-        rectangle("back", 0.0, 0.0, WIDTH, height),
-        text("title", 16.0, 28.0, TITLE),
+    let mut parts = begin(TITLE, bottom + 54.0);
+    parts.extend([
         text("middle", x(1.0), TOP - 6.0, "etcd"),
         text(
             "middle",
@@ -65,7 +59,7 @@ pub(crate) fn draw(results: &Results) -> String {
             bottom + 40.0,
             "times etcd's rate through gRPC; lines span the single rounds",
         ),
-    ];
+    ]);
     for (left, (target, class)) in [16.0, 140.0].into_iter().zip(SERIES) {
         parts.push(rectangle(class, left, 43.0, BAR_HEIGHT, BAR_HEIGHT));
         parts.push(text("", left + 19.0, 54.0, target.name()));
@@ -91,6 +85,18 @@ pub(crate) fn draw(results: &Results) -> String {
     }
     parts.extend([line("etcd", x(1.0)), "</svg>\n".to_owned()]);
     parts.join("\n")
+}
+
+/// Returns the first elements of a chart. The caller closes the element `svg`.
+pub(crate) fn begin(title: &str, height: f64) -> Vec<String> {
+    vec![
+        format!(
+            r#"<svg xmlns="http://www.w3.org/2000/svg" role="img" width="{WIDTH}" height="{height}" viewBox="0 0 {WIDTH} {height}">"#
+        ),
+        format!("<title>{title}</title>\n<style>\n{STYLE}\n</style>"),
+        rectangle("back", 0.0, 0.0, WIDTH, height),
+        text("title", 16.0, 28.0, title),
+    ]
 }
 
 pub(crate) fn text(class: &str, x: f64, y: f64, content: &str) -> String {

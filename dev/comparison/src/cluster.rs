@@ -1,4 +1,4 @@
-//! Three nodes of Remex with default settings, or of etcd. Dropping the cluster kills them, and removes their data.
+//! Nodes of Remex with default settings, or of etcd. Dropping the cluster kills them, and removes their data.
 
 use std::fs::{self, File};
 use std::io;
@@ -16,9 +16,11 @@ use serde_json::json;
 
 use crate::grpc::Connection;
 use crate::process::{allocated_bytes, files, processor_time, size_mb, sync_file_system};
+use crate::proxy::Proxy;
 use crate::slow_disk::SlowDisk;
 use crate::wait;
 
+/// The size of a cluster, unless a part chooses its own [`Layout`].
 pub(crate) const NODES: usize = 3;
 
 /// By default, etcd never drops its history, and refuses writes at 2 GiB. 8 GiB is its largest recommended quota.
@@ -86,24 +88,42 @@ impl Target {
     }
 }
 
+/// The machines that a cluster simulates.
+#[derive(Debug)]
+pub(crate) struct Layout {
+    pub(crate) nodes: usize,
+    /// Between any two nodes. With `None`, they connect directly.
+    pub(crate) round_trip: Option<Duration>,
+    pub(crate) disk: Option<SlowDisk>,
+}
+
 #[derive(Debug)]
 pub(crate) struct Cluster {
     pub(crate) store: Store,
     program: PathBuf,
     disk: Option<SlowDisk>,
     pub(crate) processes: cluster::Cluster,
+    /// One for each node, or empty if the nodes connect directly.
+    proxies: Vec<Proxy>,
 }
 
 impl Cluster {
     pub(crate) fn start(
         store: Store,
         program: PathBuf,
-        disk: Option<SlowDisk>,
+        layout: Layout,
         parent: &Path,
     ) -> anyhow::Result<Self> {
-        let processes = cluster::Cluster::prepare_in(&Plan::new(&program, NODES, &[]), parent)?;
-        let mut cluster = Self { store, program, disk, processes };
-        (0..NODES).try_for_each(|node| cluster.start_node(node))?;
+        let Layout { nodes, round_trip, disk } = layout;
+        let processes = cluster::Cluster::prepare_in(&Plan::new(&program, nodes, &[]), parent)?;
+        let mut proxies = Vec::new();
+        if let Some(round_trip) = round_trip {
+            for node in processes.nodes() {
+                proxies.push(Proxy::start(node.peer_address(), round_trip)?);
+            }
+        }
+        let mut cluster = Self { store, program, disk, processes, proxies };
+        (0..nodes).try_for_each(|node| cluster.start_node(node))?;
         cluster.wait_ready()?;
         Ok(cluster)
     }
@@ -111,19 +131,23 @@ impl Cluster {
     pub(crate) fn start_node(&mut self, node: usize) -> anyhow::Result<()> {
         let own = &self.processes.nodes()[node];
         let (client, peer) = (own.address(), own.peer_address());
-        let peers = |format: fn(&Node) -> String| {
-            self.processes.nodes().iter().map(format).collect::<Vec<_>>().join(",")
+        let advertised = self.advertised(node);
+        let peers = |format: fn(&str, SocketAddr) -> String| {
+            let nodes = self.processes.nodes().iter().enumerate();
+            let peers = nodes.map(|(index, it)| format(it.name(), self.advertised(index)));
+            peers.collect::<Vec<_>>().join(",")
         };
         let options = match self.store {
             Store::Remex => format!(
-                "serve --listen {client} --peer-listen {peer} --expect {NODES} --join {}",
-                peers(|it| it.peer_address().to_string())
+                "serve --listen {client} --peer-listen {peer} --peer-advertise {advertised} --expect {} --join {}",
+                self.size(),
+                peers(|_, address| address.to_string())
             ),
             Store::Etcd => format!(
                 "--listen-client-urls http://{client} --advertise-client-urls http://{client} \
-                 --listen-peer-urls http://{peer} --initial-advertise-peer-urls http://{peer} \
+                 --listen-peer-urls http://{peer} --initial-advertise-peer-urls http://{advertised} \
                  {ETCD_OPTIONS} --log-level error --initial-cluster {}",
-                peers(|it| format!("{}=http://{}", it.name(), it.peer_address()))
+                peers(|name, address| format!("{name}=http://{address}"))
             ),
         };
         let mut command = match &self.disk {
@@ -134,6 +158,18 @@ impl Cluster {
         // Nodes of tests get small log segments, but these nodes must have the default.
         command.arg(self.data(node)).env_remove("REMEX_SEGMENT_BYTES");
         self.processes.node(node).launch(command)
+    }
+
+    pub(crate) fn size(&self) -> usize {
+        self.processes.nodes().len()
+    }
+
+    /// Returns the address at which the other nodes reach this one.
+    fn advertised(&self, node: usize) -> SocketAddr {
+        match self.proxies.get(node) {
+            Some(proxy) => proxy.address,
+            None => self.processes.nodes()[node].peer_address(),
+        }
     }
 
     fn data(&self, node: usize) -> &Path {
@@ -210,7 +246,7 @@ impl Cluster {
 
     /// Some virtual machines remove idle files from the page cache, which would slow the cluster that has waited longest.
     pub(crate) fn fill_page_cache(&self) {
-        for path in (0..NODES).flat_map(|node| files(self.data(node))) {
+        for path in (0..self.size()).flat_map(|node| files(self.data(node))) {
             // The node may have deleted the file.
             File::open(path).and_then(|mut file| io::copy(&mut file, &mut io::sink())).ok();
         }
@@ -218,18 +254,18 @@ impl Cluster {
 
     /// Returns the processor time of all nodes together.
     pub(crate) fn processor_time(&self) -> anyhow::Result<Duration> {
-        (0..NODES).map(|node| processor_time(self.process_id(node)?)).sum()
+        (0..self.size()).map(|node| processor_time(self.process_id(node)?)).sum()
     }
 
     /// Returns the highest `VmRSS` (resident memory) or `VmHWM` (its peak) of a node.
     pub(crate) fn memory_mb(&self, name: &str) -> anyhow::Result<f64> {
-        (0..NODES).try_fold(0.0, |most: f64, node| {
+        (0..self.size()).try_fold(0.0, |most: f64, node| {
             Ok(most.max(size_mb(&format!("/proc/{}/status", self.process_id(node)?), name)?))
         })
     }
 
     pub(crate) fn reset_peak_memory(&self) -> anyhow::Result<()> {
-        for node in 0..NODES {
+        for node in 0..self.size() {
             fs::write(format!("/proc/{}/clear_refs", self.process_id(node)?), "5")?;
         }
         Ok(())
@@ -237,7 +273,7 @@ impl Cluster {
 
     /// Returns the highest disk space of a node.
     pub(crate) fn disk_mb(&self) -> f64 {
-        (0..NODES).map(|node| allocated_bytes(self.data(node))).fold(0, u64::max) as f64 / 1e6
+        (0..self.size()).map(|node| allocated_bytes(self.data(node))).fold(0, u64::max) as f64 / 1e6
     }
 
     /// Returns the mean time of the syncs of the log, as the leader has measured them since its start.

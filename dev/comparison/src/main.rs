@@ -1,6 +1,6 @@
-//! `cargo xtask throughput`: measures Remex beside etcd, and writes the tables and the chart of docs/performance.md.
+//! `cargo xtask throughput`: measures Remex beside etcd, and writes the tables and the charts of docs/performance.md.
 //!
-//! Each part starts new clusters of three nodes on this machine, and `remex bench` sends most of the loads. If a
+//! Each part starts new clusters on this machine, and `remex bench` sends most of the loads. If a
 //! step fails, the run continues without its figures, and the page names the failure. The program needs Linux.
 
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "it shows its progress and results")]
@@ -8,12 +8,14 @@
 mod chart;
 mod cheap;
 mod cluster;
+mod distance;
 mod failover;
 mod grpc;
 mod heartbeats;
 mod kubernetes;
 mod loads;
 mod process;
+mod proxy;
 mod ranges;
 mod renewals;
 mod report;
@@ -43,10 +45,11 @@ const USAGE: &str = "usage: cargo xtask throughput [OPTIONS]
   --etcd PATH        etcd [default: the one in PATH; without it, only Remex is measured]
   --program PATH     remex [default: build it with --release]
   --api-server PATH  kube-apiserver [default: that of `dev/acceptance/install kubernetes`]
-  --only PART,...    run these parts, and keep the other results if the programs are the same
+  --only PART,...    run these parts, and keep the other results if the programs are the same;
+                     `--only distance` needs no other results, and writes only its table and chart
   --quick            test the command with few keys; its figures mean nothing
   --size PERCENT     use this share of the keys, objects and rates [default: 100; with --quick, 1]
-  --page FILE        where to write the tables, and the chart beside them
+  --page FILE        where to write the tables, and the charts beside them
                      [default: docs/performance.md; with --quick or --size, without etcd or if
                      parts lack results, in target/comparison]
 The data is in TMPDIR [default: /var/tmp], and needs 20 GB. The parts are:";
@@ -56,7 +59,7 @@ const SCRATCH: &str = "target/comparison";
 
 type Part = (&'static str, fn(&mut Run));
 
-const PARTS: [Part; 13] = [
+const PARTS: [Part; 14] = [
     ("sustained-large", sustained::large_values),
     ("sustained-small", sustained::small_values),
     ("heartbeats", heartbeats::measure),
@@ -69,6 +72,7 @@ const PARTS: [Part; 13] = [
     ("kubernetes", kubernetes::idle::measure),
     ("kubernetes-objects", kubernetes::objects::measure),
     ("failover", failover::measure),
+    (distance::PART, distance::measure),
     ("cheap-machines", cheap::measure),
 ];
 
@@ -119,6 +123,11 @@ impl Options {
         self.size_percent.unwrap_or(if self.is_quick { 1 } else { 100 })
     }
 
+    /// This part names its own setup on the page, so it can be newer than the other figures.
+    fn is_only_distance(&self) -> bool {
+        self.only.as_ref().is_some_and(|parts| parts == &[distance::PART])
+    }
+
     /// Returns the first words of the page if the loads are not those that its tables name.
     fn warning(&self) -> Option<String> {
         if self.is_quick {
@@ -166,7 +175,7 @@ fn main() -> anyhow::Result<()> {
     let is_chosen =
         |part: &&Part| options.only.iter().all(|only| only.iter().any(|it| it == part.0));
     let is_whole = PARTS.iter().all(|part| is_chosen(&part) || run.results.has_part(part.0));
-    let is_for_docs = is_whole && !is_reduced && run.etcd.is_some();
+    let is_for_docs = (is_whole || options.is_only_distance()) && !is_reduced && run.etcd.is_some();
     let folder = Path::new(if is_for_docs { "docs" } else { SCRATCH });
     let page = options.page.clone().unwrap_or_else(|| folder.join("performance.md"));
     fs::create_dir_all(SCRATCH)?;
@@ -180,10 +189,10 @@ fn main() -> anyhow::Result<()> {
         measure(&mut run);
         wait::check_interrupt()?;
 
-        run.attempt("writing the results", |run| save(&run.results, &file, &page));
+        run.attempt("writing the results", |run| save(&run.results, &options, &file, &page));
     }
-    tables::blocks(&run.results).iter().for_each(|(_, text)| println!("\n{text}"));
-    run.show(&format!("wrote {} with its chart, and {}", page.display(), file.display()));
+    blocks(&run.results, &options).iter().for_each(|(_, text)| println!("\n{text}"));
+    run.show(&format!("wrote {} with its charts, and {}", page.display(), file.display()));
     let failures = run.results.failures().join(", ");
     ensure!(failures.is_empty(), "these parts have failed; repeat them with --only: {failures}");
     Ok(())
@@ -251,12 +260,24 @@ fn describe(
     ))
 }
 
-fn save(results: &Results, file: &Path, page: &Path) -> anyhow::Result<()> {
+/// Returns the name and the text of each block that this run writes.
+fn blocks(results: &Results, options: &Options) -> Vec<(&'static str, String)> {
+    let mut blocks = tables::blocks(results).to_vec();
+    if options.is_only_distance() {
+        blocks.retain(|(name, _)| *name == distance::PART);
+    }
+    blocks
+}
+
+fn save(results: &Results, options: &Options, file: &Path, page: &Path) -> anyhow::Result<()> {
     fs::write(file, serde_json::to_vec_pretty(results)?)?;
     let mut text = fs::read_to_string(page)?;
-    for (name, block) in tables::blocks(results) {
+    for (name, block) in blocks(results, options) {
         text = tables::insert(&text, name, &block);
     }
     fs::write(page, text)?;
-    Ok(fs::write(page.with_extension("svg"), chart::draw(results))?)
+    if !options.is_only_distance() {
+        fs::write(page.with_extension("svg"), chart::draw(results))?;
+    }
+    Ok(fs::write(page.with_file_name(distance::chart::FILE), distance::chart::draw(results))?)
 }

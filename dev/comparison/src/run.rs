@@ -1,5 +1,6 @@
 //! The state of one run: its programs, its scale and its results. It starts the clusters and the loads of all parts.
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -8,7 +9,7 @@ use anyhow::Context;
 use remex_testkit::cluster::{Logs, Process};
 use tempfile::TempDir;
 
-use crate::cluster::{Cluster, Store, Target};
+use crate::cluster::{Cluster, Layout, NODES, Store, Target};
 use crate::process::sync_file_system;
 use crate::report::Report;
 use crate::results::Results;
@@ -131,10 +132,14 @@ impl Run {
     }
 
     pub(crate) fn start(&self, store: Store, disk: Option<&SlowDisk>) -> anyhow::Result<Cluster> {
+        self.start_with(store, Layout { nodes: NODES, round_trip: None, disk: disk.cloned() })
+    }
+
+    pub(crate) fn start_with(&self, store: Store, layout: Layout) -> anyhow::Result<Cluster> {
         let program = self.program(store)?;
         // The disk must first finish the removal of the last cluster.
         sync_file_system(self.directory.path())?;
-        Cluster::start(store, program, disk.cloned(), self.directory.path())
+        Cluster::start(store, program, layout, self.directory.path())
     }
 
     /// Writes the keys in the largest batches that the store accepts, and waits until it is quiet.
@@ -156,8 +161,22 @@ impl Run {
         warmup: Duration,
         duration: Duration,
     ) -> anyhow::Result<Report> {
-        let mut endpoints: Vec<_> = cluster.addresses().iter().map(ToString::to_string).collect();
+        let mut endpoints = cluster.addresses();
         endpoints.rotate_left(cluster.wait_leader()?);
+        self.bench_at(cluster, &endpoints, target, load, warmup, duration)
+    }
+
+    /// Runs `remex bench` on some nodes of the cluster.
+    pub(crate) fn bench_at(
+        &self,
+        cluster: &Cluster,
+        endpoints: &[SocketAddr],
+        target: Target,
+        load: &str,
+        warmup: Duration,
+        duration: Duration,
+    ) -> anyhow::Result<Report> {
+        let endpoints: Vec<_> = endpoints.iter().map(ToString::to_string).collect();
         let protocol = if target == Target::Http { "http" } else { "grpc" };
         let line = format!(
             "bench {load} --protocol {protocol} --warmup {}ms --duration {}ms --timeout {REQUEST_TIMEOUT} -o json -e {}",

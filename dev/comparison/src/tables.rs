@@ -1,6 +1,7 @@
 //! The Markdown tables of the results, and their places in the page.
 
 use crate::cluster::Target;
+use crate::distance;
 use crate::results::Results;
 
 /// The figure and the label of a row.
@@ -96,7 +97,7 @@ const CHEAP_MACHINES: [Row; 10] = [
 ];
 
 /// Returns the name and the text of each generated block of the page.
-pub(crate) fn blocks(results: &Results) -> [(&'static str, String); 12] {
+pub(crate) fn blocks(results: &Results) -> [(&'static str, String); 13] {
     let long_load = |part, title, rows: &[Row]| {
         (part, figures(results, title, &format!("{part}."), rows) + &notes(results, &[part]))
     };
@@ -117,6 +118,7 @@ pub(crate) fn blocks(results: &Results) -> [(&'static str, String); 12] {
         ("footprint", figures(results, "one node", "", &FOOTPRINT)),
         ("failures", figures(results, "time without writes, ms", "", &FAILURES)),
         long_load("cheap-machines", "300 puts due per second", &CHEAP_MACHINES),
+        (distance::PART, distance::table::block(results)),
     ]
 }
 

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use rustix::fs::{major, minor};
 
-use crate::cluster::{Cluster, NODES};
+use crate::cluster::Cluster;
 use crate::wait;
 
 /// Disk space rises and falls with each compaction, so its value at the end would be a matter of chance.
@@ -36,7 +36,7 @@ impl Usage {
         let bytes = written().zip(bytes_before);
         Ok(Self {
             processor_time: cluster.processor_time()? - time_before,
-            written_bytes: bytes.map(|(after, before)| (after - before) / NODES as u64),
+            written_bytes: bytes.map(|(after, before)| (after - before) / cluster.size() as u64),
             disk_mb_max,
         })
     }

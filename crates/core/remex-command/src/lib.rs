@@ -90,6 +90,7 @@ pub use released::{Command, ExtendedCommand, Outcome, Refusal, Written};
 pub use settings::cluster::{Setting, Settings};
 pub use settings::definitions::SettingId;
 pub use settings::limits::Limits;
+pub use settings::preferred_leaders::PreferredLeaders;
 pub use settings::stored::ClusterSettings;
 pub use settings::unit::Unit;
 #[doc(hidden)]

@@ -22,16 +22,19 @@ mod reason;
 #[expect(deprecated, reason = "released names stay available")]
 pub use deprecated::{BoxFuture, Check, MemberStep, Part, Proposed, Response, Test};
 pub use ports::admin::{
-    Admin, ClusterView, DiskUsage, EngineUsage, LogUsage, MemberAction, MemberRequest, MemberRole,
-    MemberView, NodeInfo, NodeRole, NodeStatus,
+    Admin, ClusterView, EngineUsage, LogUsage, MemberAction, MemberRequest, MemberRole, MemberView,
+    NodeInfo, NodeRole, NodeStatus,
 };
 #[doc(hidden)]
 pub use ports::container;
+pub use ports::disk_usage::DiskUsage;
 pub use ports::forecast::Forecast;
 pub use ports::health::HealthCheck;
 pub use ports::metric::{Metric, MetricKind, MetricValue, Series};
 pub use ports::problem::ClusterProblem;
 pub use ports::refusal::RefusalCause;
+#[doc(hidden)]
+pub use ports::round_trips::RoundTrips;
 pub use ports::service::{ResultFuture, Service};
 pub use ports::snapshot::SnapshotSource;
 pub use ports::{monitor, padding};
@@ -55,7 +58,7 @@ pub use remex_command::{
     new_session_id, quota, units,
 };
 #[doc(hidden)]
-pub use remex_command::{mirror, value_rules};
+pub use remex_command::{PreferredLeaders, mirror, value_rules};
 pub use remex_input::moment::Moment;
 
 /// The version of Remex. The crates have lower numbers, because programs depend on them with `version = "0.1"`.

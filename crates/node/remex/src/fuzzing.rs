@@ -9,7 +9,7 @@ use remex_state::snapshot::{Reader, SnapshotError};
 
 use crate::disk::replica_storage;
 use crate::monitor::report::NodeReport;
-use crate::peers::cluster::Report;
+use crate::peers::cluster::{PlacementReport, Report};
 use crate::peers::protocol::first_state::FirstState;
 use crate::peers::protocol::frame;
 use crate::peers::protocol::handshake::{Handshake, HandshakeReply};
@@ -40,6 +40,7 @@ pub fn decode_message(payload: &Bytes) -> bool {
         PeerResponse::decode(payload.clone()).is_ok(),
         FirstState::decode(payload.clone()).is_ok(),
         Report::decode(payload.clone()).is_ok(),
+        PlacementReport::decode(payload.clone()).is_ok(),
         NodeReport::decode(payload.clone()).is_ok(),
     ];
     results.contains(&true)
@@ -57,5 +58,6 @@ pub fn sample_messages(member: &Member) -> Vec<Vec<u8>> {
     let refusal = PeerResponse::Error(Error::new(ErrorCode::Refused, "reason").hint("remedy"));
     refusal.encode(samples.push_mut(Vec::new()));
     Report::default().encode(samples.push_mut(Vec::new()));
+    PlacementReport::default().encode(samples.push_mut(Vec::new()));
     samples
 }

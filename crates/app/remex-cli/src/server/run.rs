@@ -214,6 +214,7 @@ async fn serve(
         Some(failure) = OptionFuture::from(importer.map(|it| Box::pin(it.run()))) => Err(failure.into()),
     };
     tracing::info!(target: LOG_TARGET, "stopping the node");
+    node.announce_stop();
     announcing.abort_all();
     notifier.stopping();
     drop(begin_drain);

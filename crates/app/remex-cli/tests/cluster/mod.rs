@@ -58,6 +58,7 @@ mod narrow_links;
 mod nginx;
 mod openapi;
 mod partitions;
+mod preferred_leaders;
 mod prometheus;
 mod recovery;
 mod refusals;

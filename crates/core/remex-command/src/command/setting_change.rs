@@ -5,7 +5,9 @@ use sha2::{Digest, Sha256};
 
 use crate::codec::tag;
 use crate::value_rules::ValueFormat;
-use crate::{DecodeError, Decoder, Encoder, Error, ErrorCode, Setting, SettingId, Write};
+use crate::{
+    DecodeError, Decoder, Encoder, Error, ErrorCode, PreferredLeaders, Setting, SettingId, Write,
+};
 
 /// Maximum length of a prefix with its own settings. Every write is compared with these prefixes.
 const PREFIX_BYTES_MAX: usize = 1024;
@@ -21,45 +23,51 @@ pub struct SettingChange {
     pub prefix: Bytes,
     /// The new value. `None` removes the stored value.
     pub value: Option<u64>,
-    /// The text of a new [`SettingId::VALUE_SCHEMA`], whose hash is the value. Empty for all other changes.
-    pub schema: Bytes,
+    /// The new value if it [is a text](SettingId::is_text), whose hash is then in `value`. Empty for all other changes.
+    pub text: Bytes,
 }
 
 impl SettingChange {
     /// Creates a change from its fields.
     pub fn new(setting: SettingId, prefix: Bytes, value: Option<u64>) -> Self {
-        Self { setting, prefix, value, schema: Bytes::new() }
+        Self { setting, prefix, value, text: Bytes::new() }
     }
 
     /// Creates a change from the text of its value, such as `2h`, `json` or a schema.
     ///
     /// # Errors
-    /// Fails if the text is no value of the setting. Only the node checks the range of a number, and the content of a schema.
+    /// Fails if the text is no value of the setting. Only the node checks the range of a number, and the content of a text.
     pub fn parse(setting: SettingId, prefix: Bytes, text: &str) -> Result<Self, Error> {
         let invalid = |reason: String| {
             let detail =
                 format!("`{text}` is not a valid value for `{}`: {reason}", setting.name());
             Error::new(ErrorCode::BadRequest, detail).hint(match setting {
                 SettingId::VALUE_FORMAT => "use json, yaml, toml, by-extension or any",
+                SettingId::PREFERRED_LEADERS => "name voters, such as n1,n2; to prefer none, run: remex settings preferred-leaders --unset",
                 _ => "use a value such as 2h, 16KiB, 1000 or on",
             })
         };
-        let mut schema = Bytes::new();
         let value = match setting {
             SettingId::VALUE_FORMAT => ValueFormat::from_name(text).map_err(invalid)? as u64,
-            SettingId::VALUE_SCHEMA => {
-                schema = Bytes::copy_from_slice(text.as_bytes());
-                let hash = Sha256::digest(text);
-                u64::from_be_bytes(*hash.first_chunk().expect("SHA-256 has 32 bytes"))
+            SettingId::VALUE_SCHEMA => return Ok(Self::with_text(setting, prefix, text)),
+            SettingId::PREFERRED_LEADERS => {
+                let leaders = PreferredLeaders::parse(text).map_err(invalid)?;
+                return Ok(Self::with_text(setting, prefix, leaders.as_str()));
             }
             _ => setting.unit().parse(text).map_err(invalid)?,
         };
-        Ok(Self { setting, prefix, value: Some(value), schema })
+        Ok(Self::new(setting, prefix, Some(value)))
     }
 
-    /// Returns whether the change stores a schema.
-    pub fn has_schema(&self) -> bool {
-        self.setting == SettingId::VALUE_SCHEMA && self.value.is_some()
+    fn with_text(setting: SettingId, prefix: Bytes, text: &str) -> Self {
+        let hash = Sha256::digest(text);
+        let value = u64::from_be_bytes(*hash.first_chunk().expect("SHA-256 has 32 bytes"));
+        Self { setting, prefix, value: Some(value), text: Bytes::copy_from_slice(text.as_bytes()) }
+    }
+
+    /// Returns whether the change stores a text.
+    pub fn has_text(&self) -> bool {
+        self.setting.is_text() && self.value.is_some()
     }
 
     /// Checks the prefix and the value against the definition of the setting.
@@ -91,8 +99,8 @@ impl SettingChange {
         encoder.bytes(&self.prefix);
         encoder.bool(self.value.is_some());
         self.value.iter().for_each(|value| encoder.u64(*value));
-        if self.has_schema() {
-            encoder.bytes(&self.schema);
+        if self.has_text() {
+            encoder.bytes(&self.text);
         }
     }
 
@@ -105,10 +113,10 @@ impl SettingChange {
                 true => Some(decoder.u64("value of the setting")?),
                 false => None,
             },
-            schema: Bytes::new(),
+            text: Bytes::new(),
         };
-        if change.has_schema() {
-            change.schema = decoder.bytes("schema")?;
+        if change.has_text() {
+            change.text = decoder.bytes("text of the setting")?;
         }
         Ok(change)
     }

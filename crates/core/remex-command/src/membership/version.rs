@@ -16,7 +16,7 @@
 //! | 8 | mirrors of etcd |
 //! | 8 | values above 1.5 MiB, and the settings that allow them |
 //! | 9 | the message of a change |
-//! | 9 | the settings `value-format` and `value-schema` |
+//! | 9 | the settings `value-format`, `value-schema` and `preferred-leaders` |
 //!
 //! Two nodes use the newest version that both support. The version of a cluster is part of its
 //! [`Membership`](crate::Membership). The first command that needs a newer version raises it, but only if

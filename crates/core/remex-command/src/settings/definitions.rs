@@ -18,7 +18,7 @@ use crate::{DecodeError, Error, ErrorCode};
 /// ```text
 /// /// Maximum number of open watches on a node.
 /// WATCHES = Definition {
-///     number: 14,
+///     number: 15,
 ///     since: 9,
 ///     name: "max-watches",
 ///     help: "open watches on a node",
@@ -270,6 +270,19 @@ settings! {
         range: 0..=u64::MAX,
         default: u64::MAX,
     };
+
+    /// The voters that should lead, separated by commas. The leadership returns to one of them once it has been healthy for 10 s.
+    PREFERRED_LEADERS = Definition {
+        number: 14,
+        since: 9,
+        name: "preferred-leaders",
+        help: "the voters that lead while they are healthy, such as n1,n2",
+        group: Group::General,
+        allows_prefix: false,
+        unit: Unit::Count,
+        range: 0..=u64::MAX,
+        default: u64::MAX,
+    };
 }
 
 /// The newest cluster version that a setting needs. Computing it also checks the definitions.
@@ -357,6 +370,11 @@ impl SettingId {
     /// Returns whether the setting is a rule for the values of keys.
     pub fn is_value_rule(self) -> bool {
         self.definition().group == Group::Values
+    }
+
+    /// Returns whether the value is a [text](crate::SettingChange::text). Its number is then only a hash.
+    pub fn is_text(self) -> bool {
+        matches!(self, Self::VALUE_SCHEMA | Self::PREFERRED_LEADERS)
     }
 
     /// Returns a value as text. Audit records contain this text, so it must be the same in all releases.

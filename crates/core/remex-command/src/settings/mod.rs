@@ -3,6 +3,7 @@
 pub(crate) mod cluster;
 pub(crate) mod definitions;
 pub(crate) mod limits;
+pub(crate) mod preferred_leaders;
 pub mod quota;
 pub(crate) mod stored;
 pub(crate) mod unit;

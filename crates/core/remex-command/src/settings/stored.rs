@@ -8,6 +8,7 @@ use bytes::Bytes;
 
 use super::cluster::{Setting, Settings};
 use super::definitions::SettingId;
+use super::preferred_leaders::PreferredLeaders;
 use super::quota::Quotas;
 use super::value_rules::{StoredSchema, ValueFormat, ValueRules};
 use crate::SettingChange;
@@ -19,6 +20,7 @@ pub struct ClusterSettings {
     released: Arc<Settings>,
     later: BTreeMap<(Bytes, SettingId), u64>,
     value_rules: Arc<ValueRules>,
+    preferred_leaders: Arc<PreferredLeaders>,
 }
 
 impl ClusterSettings {
@@ -48,7 +50,7 @@ impl ClusterSettings {
         self.change(&SettingChange::new(setting, prefix, value));
     }
 
-    /// Like [`ClusterSettings::set`], but also stores the text of a schema.
+    /// Like [`ClusterSettings::set`], but also stores the text of the change.
     #[doc(hidden)]
     pub fn change(&mut self, change: &SettingChange) {
         let SettingChange { setting, value, .. } = *change;
@@ -58,9 +60,11 @@ impl ClusterSettings {
             let format = value.map(ValueFormat::from_number);
             set(&mut Arc::make_mut(&mut self.value_rules).formats, prefix.clone(), format);
         } else if setting == SettingId::VALUE_SCHEMA {
-            let text = Bytes::copy_from_slice(&change.schema);
+            let text = Bytes::copy_from_slice(&change.text);
             let schema = value.map(|hash| StoredSchema { prefix: prefix.clone(), text, hash });
             set(&mut Arc::make_mut(&mut self.value_rules).schemas, prefix.clone(), schema);
+        } else if setting == SettingId::PREFERRED_LEADERS {
+            self.preferred_leaders = Arc::new(PreferredLeaders::from_stored(&change.text));
         }
         match Setting::from_id(setting) {
             Some(it) => set(&mut Arc::make_mut(&mut self.released).values, (prefix, it), value),
@@ -72,6 +76,22 @@ impl ClusterSettings {
     #[doc(hidden)]
     pub fn value_rules(&self) -> &Arc<ValueRules> {
         &self.value_rules
+    }
+
+    /// Returns the setting `preferred-leaders`.
+    #[doc(hidden)]
+    pub fn preferred_leaders(&self) -> &Arc<PreferredLeaders> {
+        &self.preferred_leaders
+    }
+
+    /// Like [`ClusterSettings::stored`], for a setting whose value [is a text](SettingId::is_text).
+    pub fn text(&self, setting: SettingId, prefix: &Bytes) -> Option<Bytes> {
+        self.stored(setting, prefix)?;
+        match setting {
+            SettingId::VALUE_SCHEMA => self.value_rules.schema_text(prefix).cloned(),
+            SettingId::PREFERRED_LEADERS => Some(self.preferred_leaders.as_str().to_owned().into()),
+            _ => None,
+        }
     }
 
     /// Replaces the quotas.

@@ -9,7 +9,7 @@ use crate::backup::BackupAdmin;
 use crate::monitor::{Diagnosis, Finding, Observer};
 use crate::quota::QuotaUsage;
 use crate::{
-    ClusterId, ClusterProblem, ClusterVersion, Context, HealthCheck, Incarnation, Index,
+    ClusterId, ClusterProblem, ClusterVersion, Context, DiskUsage, HealthCheck, Incarnation, Index,
     Maintenance, Metric, NodeId, QuorumView, ResultFuture, Revision, SnapshotSource, Term,
 };
 
@@ -86,6 +86,16 @@ pub trait Admin: fmt::Debug + Send + Sync + 'static {
     /// Returns the Git commit of the program that this node or another member runs. By default, it is unknown.
     fn program_commit(&self, _node: NodeId) -> Option<String> {
         None
+    }
+    /// Returns the round trips of a member. By default, they are unknown.
+    #[doc(hidden)]
+    fn round_trips(&self, _member: NodeId) -> crate::RoundTrips {
+        crate::RoundTrips::default()
+    }
+    /// Returns the voters that the setting `preferred-leaders` names.
+    #[doc(hidden)]
+    fn preferred_leaders(&self) -> Vec<NodeId> {
+        Vec::new()
     }
     /// Returns why members cannot take log entries, and what restores a lost quorum. By default, the list is empty.
     fn problems(&self) -> Vec<ClusterProblem> {
@@ -171,8 +181,8 @@ pub trait Admin: fmt::Debug + Send + Sync + 'static {
             crate::Error::new(crate::ErrorCode::Conflict, "this node cannot check learners");
         Box::pin(std::future::ready(Err(error)))
     }
-    /// Transfers leadership to the voter with this name or id, or to the voter with the most log
-    /// entries. Returns the new leader and its term once that voter leads.
+    /// Transfers leadership to the voter with this name or id, or else to a preferred leader or the voter
+    /// nearest to a majority. Returns the new leader and its term once that voter leads.
     ///
     /// # Errors
     /// [`crate::ErrorCode::MemberNotFound`]; [`crate::ErrorCode::Conflict`] if the member cannot lead;
@@ -460,17 +470,6 @@ pub struct MemberView {
     pub last_contact_ms: Option<u64>,
     /// Disk space that the member reported last.
     pub disk: Option<DiskUsage>,
-}
-
-/// Disk space of a node.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct DiskUsage {
-    /// Size of the node's data in bytes.
-    pub used_bytes: u64,
-    /// Free bytes in the file system of the data directory.
-    pub free_bytes: u64,
-    /// Whether the node rejects writes because of too little free space.
-    pub full: bool,
 }
 
 /// The cluster as one node sees it.

@@ -36,8 +36,8 @@ impl Sender<'_> {
             (if is_restricted { Class::User } else { Class::Root }, record)
         };
         let touches = op.footprint().filter(|touch| touch.is_administrative());
-        let records =
-            touches.filter_map(|it| describe(it.action, &origin.caller, self.record(&tables.meta)));
+        let records = touches
+            .filter_map(|it| describe(op, it.action, &origin.caller, self.record(&tables.meta)));
         records.map(classify).collect()
     }
 
@@ -78,7 +78,12 @@ pub(super) fn append(state: &mut State<impl Engine>, class: Class, record: &Audi
     audit.append(&mut state.layers.active, &mut meta.digest, class, record);
 }
 
-fn describe(action: Action<'_>, caller: &Caller, sender: AuditRecord) -> Option<AuditRecord> {
+fn describe(
+    op: &Op,
+    action: Action<'_>,
+    caller: &Caller,
+    sender: AuditRecord,
+) -> Option<AuditRecord> {
     let (action, detail) = match action {
         Action::ChangeRules(change) if change.is_renewal_by(caller) => return None,
         Action::ChangeRules(change) => (action_of(change), change.to_string()),
@@ -87,7 +92,7 @@ fn describe(action: Action<'_>, caller: &Caller, sender: AuditRecord) -> Option<
             AdminWrite::RemoveQuota(name) => ("quota.remove", format!("remove the quota `{name}`")),
             AdminWrite::Audit(record) => return Some(record.clone()),
         },
-        Action::Configure(setting, prefix, value) => describe_setting(setting, prefix, value),
+        Action::Configure(setting, prefix, value) => describe_setting(op, setting, prefix, value),
         _ => return None,
     };
     Some(sender.with_action(action, detail))
@@ -95,6 +100,7 @@ fn describe(action: Action<'_>, caller: &Caller, sender: AuditRecord) -> Option<
 
 /// Returns the action and the detail of the record for a change of a setting.
 fn describe_setting(
+    op: &Op,
     setting: SettingId,
     prefix: &[u8],
     value: Option<u64>,
@@ -103,10 +109,22 @@ fn describe_setting(
         true => String::new(),
         false => format!(" for the prefix `{}`", String::from_utf8_lossy(prefix)),
     };
-    match value.map(|value| setting.format(value)) {
+    match value.map(|value| format_value(op, setting, value)) {
         Some(value) => ("setting.set", format!("set {} to {value}{keys}", setting.name())),
         None => ("setting.unset", format!("unset {}{keys}", setting.name())),
     }
+}
+
+/// Returns a new value as text. The footprint has only the hash of the preferred leaders, so their names come from `op`.
+fn format_value(op: &Op, setting: SettingId, value: u64) -> String {
+    if setting == SettingId::PREFERRED_LEADERS
+        && let Op::Settings(changes) = op.regular()
+        && let Some(change) =
+            changes.iter().find(|it| it.setting == setting && it.value == Some(value))
+    {
+        return String::from_utf8_lossy(&change.text).into_owned();
+    }
+    setting.format(value)
 }
 
 fn action_of(change: &RuleChange) -> &'static str {

@@ -1,7 +1,7 @@
 //! The settings of the cluster, and the rows of the [`Folders`], to which the history settings of prefixes apply.
 //!
 //! Row values, after the version byte: `u64 value` for a setting, and the encoded [`History`] for a prefix. The value of
-//! `value-schema` is a hash, and `bytes schema` follows it.
+//! `value-schema` or `preferred-leaders` is a hash, and `bytes text` follows it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -113,11 +113,8 @@ impl StoredSettings {
         let changed = std::mem::take(&mut self.unwritten).into_iter();
         let values = changed.map(|(prefix, setting)| {
             let key = [&[rows::SETTINGS, setting.number()], &prefix[..]].concat();
-            let schema = match setting {
-                SettingId::VALUE_SCHEMA => self.current.value_rules().schema_text(&prefix).cloned(),
-                _ => None,
-            };
-            (key, self.current.stored(setting, &prefix).map(|value| SettingRow { value, schema }))
+            let text = self.current.text(setting, &prefix);
+            (key, self.current.stored(setting, &prefix).map(|value| SettingRow { value, text }))
         });
         let values = values.collect();
         SettingRows { values, prefixes: self.folders.take_unwritten(store) }
@@ -130,8 +127,8 @@ pub(crate) fn decode(key: &Bytes, row: Bytes) -> Result<SettingChange, Fatal> {
     let setting = setting.map_err(|source| Fatal::Row { table: "settings", source })?;
     rows::decode_value("settings", row, |row| {
         let mut change = SettingChange::new(setting, key.slice(2..), Some(row.u64("setting")?));
-        if change.has_schema() {
-            change.schema = row.bytes("schema")?;
+        if change.has_text() {
+            change.text = row.bytes("text of the setting")?;
         }
         Ok(change)
     })
@@ -140,14 +137,14 @@ pub(crate) fn decode(key: &Bytes, row: Bytes) -> Result<SettingChange, Fatal> {
 #[derive(Debug)]
 struct SettingRow {
     value: u64,
-    schema: Option<Bytes>,
+    text: Option<Bytes>,
 }
 
 impl SettingRow {
     fn encode(&self, encoder: &mut Encoder<'_>) {
         encoder.u64(self.value);
-        if let Some(schema) = &self.schema {
-            encoder.bytes(schema);
+        if let Some(text) = &self.text {
+            encoder.bytes(text);
         }
     }
 }

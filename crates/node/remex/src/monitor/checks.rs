@@ -23,10 +23,12 @@ pub(super) enum Check {
     Clients,
     Mirror,
     Swap,
+    Timeouts,
+    Leaders,
 }
 
 impl Check {
-    pub(super) const ALL: [Self; 12] = [
+    pub(super) const ALL: [Self; 14] = [
         Self::Quorum,
         Self::DiskSpeed,
         Self::DiskSpace,
@@ -39,6 +41,8 @@ impl Check {
         Self::Clients,
         Self::Mirror,
         Self::Swap,
+        Self::Timeouts,
+        Self::Leaders,
     ];
 
     /// Returns the name in the API, and what the check expects.
@@ -56,6 +60,8 @@ impl Check {
             Self::Clients => ("clients", "no alarm, quota or limit refuses clients"),
             Self::Mirror => ("mirror", "the mirror follows etcd"),
             Self::Swap => ("swap", "etcd's members had equal keys, history, leases and accounts"),
+            Self::Timeouts => ("timeouts", "the timeouts are long enough for the round trips"),
+            Self::Leaders => ("leaders", "all preferred leaders are voters"),
         }
     }
 
@@ -75,6 +81,8 @@ impl Check {
             Self::Clients,
             Self::Mirror,
             Self::Swap,
+            Self::Timeouts,
+            Self::Leaders,
         ];
         public.iter().any(|check| check.name() == name)
     }

@@ -12,7 +12,7 @@ use super::checks::{
 };
 use super::members::{Sources, is_absent};
 use super::observation::Examination;
-use super::{Monitor, backups, mirror, swap};
+use super::{Monitor, backups, mirror, preferred_leaders, swap, timeouts};
 use crate::peers::no_leader::has_no_leader_for_long;
 use crate::requests::context::NodeContext;
 
@@ -47,13 +47,16 @@ pub(super) fn examine(
         clocks.extend(source.map(|it| (member, it.clock_offset_ms, it.clock_error_ms)));
         for (check, result) in Check::ALL.into_iter().zip(&mut examination.checks) {
             let reason = match (check, report) {
-                (Check::Quorum | Check::Mirror | Check::Swap, _) => None,
+                (Check::Quorum | Check::Mirror | Check::Swap | Check::Leaders, _) => None,
                 _ if is_absent => Some("is down"),
                 (Check::Versions, _) => member.version.is_none().then_some("has not connected"),
                 (_, None) if is_asked => Some("does not respond"),
                 (_, None) => Some("runs an earlier release"),
                 // The releases up to 0.3 have this number, and do not report their refusals.
                 (Check::Clients, _) if member.version.as_deref() == Some("0.1.0") => {
+                    Some("runs an earlier release")
+                }
+                (Check::Timeouts, _) if !timeouts::is_checked_by(node, member.id) => {
                     Some("runs an earlier release")
                 }
                 (_, Some(report)) => {
@@ -75,6 +78,7 @@ pub(super) fn examine(
         None => examination.checks.retain(|check| check.name != Check::Mirror.name()),
     }
     swap::examine(monitor.comparison.as_ref(), &mut examination);
+    preferred_leaders::examine(node, view, &mut examination);
     let public = &mut examination.public;
     public.extend(problems.iter().filter_map(|problem| of_problem(problem, view)));
     public.extend(without_leader(node, cluster).or_else(|| without_margin(node, cluster)));

@@ -13,7 +13,7 @@ use remex_state::{HistoryLimit, ShortHistory};
 
 use super::checks::{Check, add_voter, critical_if, disk_hangs, rough_time};
 use super::report::NodeReport;
-use super::{Monitor, backups, refusals, resources, security, views};
+use super::{Monitor, backups, refusals, resources, security, timeouts, views};
 use crate::config::timeouts::{STUCK, millis};
 use crate::disk::probe::{SLOW_SYNC, TestedDisk};
 use crate::membership::parts::ReportSource;
@@ -62,6 +62,7 @@ pub(super) fn report(monitor: &Monitor, view: &ClusterView, since: u64) -> NodeR
     let id = node.id();
     if let Some(own) = view.members.iter().find(|member| member.id == id) {
         check_disks(monitor, own, view, &mut report);
+        timeouts::check(node, own, &mut report);
         report.findings.extend(clock_leap(node, &own.name));
         let histories = short_histories(monitor);
         let histories = histories.iter().take(SHORT_HISTORIES_MAX);

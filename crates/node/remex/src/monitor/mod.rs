@@ -23,6 +23,7 @@ pub(crate) mod metrics;
 mod mirror;
 mod observation;
 pub(crate) mod observer;
+mod preferred_leaders;
 pub(crate) mod readiness;
 pub(crate) mod refusals;
 pub(crate) mod report;
@@ -30,6 +31,7 @@ pub(crate) mod resources;
 mod samples;
 pub(crate) mod security;
 mod swap;
+mod timeouts;
 pub(crate) mod views;
 
 use std::sync::{Arc, Mutex};

@@ -12,7 +12,8 @@ use remex_model::quota::{QuotaUsage, Resource};
 use remex_model::{
     Admin, ClusterId, ClusterProblem, ClusterVersion, ClusterView, Context, Error, ErrorCode,
     HealthCheck, KeyRange, Maintenance, MemberAction, MemberRequest, MemberView, Metric, NodeId,
-    NodeInfo, NodeStatus, QuorumView, ResultFuture, Revision, SnapshotSource, Term, VERSION,
+    NodeInfo, NodeStatus, QuorumView, ResultFuture, Revision, RoundTrips, SnapshotSource, Term,
+    VERSION,
 };
 
 use crate::backup::service::BackupService;
@@ -144,6 +145,15 @@ impl Admin for NodeAdmin {
             return program_commit().map(str::to_owned);
         }
         self.node.requests.replica()?.cluster.peers().get(&node)?.info().program_commit
+    }
+
+    fn round_trips(&self, member: NodeId) -> RoundTrips {
+        self.node.requests.replica().map(|it| it.cluster.round_trips(member)).unwrap_or_default()
+    }
+
+    fn preferred_leaders(&self) -> Vec<NodeId> {
+        let Some(replica) = self.node.requests.replica() else { return Vec::new() };
+        replica.cluster.preferred_voters(&self.node.requests.limits.preferred_leaders.load())
     }
 
     fn problems(&self) -> Vec<ClusterProblem> {

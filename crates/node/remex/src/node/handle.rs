@@ -223,6 +223,12 @@ impl Node {
         self.node_context.status.failed().await
     }
 
+    /// Keeps the leadership from moving to this node, which still serves its last requests. [`Node::drain`] includes this.
+    #[doc(hidden)]
+    pub fn announce_stop(&self) {
+        self.node_context.requests.announce_stop();
+    }
+
     /// Rejects new requests, and ends requests that wait for a revision or for a cluster. [`Node::shutdown`]
     /// does this first. A caller can do it earlier, to close its client connections before the shutdown.
     pub fn drain(&self) {

@@ -149,7 +149,14 @@ impl RequestHandler {
 
     /// Rejects new requests, and ends waiting ones.
     pub(crate) fn drain(&self) {
+        self.announce_stop();
         self.draining.send_replace(true);
+    }
+
+    pub(crate) fn announce_stop(&self) {
+        if let Some(replica) = self.replica() {
+            replica.cluster.announce_stop();
+        }
     }
 
     pub(crate) fn is_draining(&self) -> bool {

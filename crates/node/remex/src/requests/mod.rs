@@ -21,6 +21,7 @@ mod leases;
 mod pacer;
 mod passwords;
 mod permitted;
+mod preferred_leaders;
 mod queue;
 mod queued_delete;
 mod range_delete;

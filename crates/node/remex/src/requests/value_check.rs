@@ -8,7 +8,7 @@ use std::sync::Arc;
 use remex_command::{CheckMark, Op, Proposal};
 use remex_model::auth::Need;
 use remex_model::value_rules::ValueRules;
-use remex_model::{Context, Error};
+use remex_model::{Context, Error, SettingId};
 use remex_ops::value_check::{Candidate, check_schema, first_violation};
 
 use crate::requests::handler::RequestHandler;
@@ -51,8 +51,8 @@ impl RequestHandler {
 pub(super) async fn check_schemas(context: &Context<'_>, op: &Op) -> Result<(), Error> {
     let Op::Settings(changes) = op.regular() else { return Ok(()) };
     for change in changes {
-        if change.has_schema() {
-            check_schema(&change.schema, context.deadline).await?;
+        if change.setting == SettingId::VALUE_SCHEMA && change.has_text() {
+            check_schema(&change.text, context.deadline).await?;
         }
     }
     Ok(())

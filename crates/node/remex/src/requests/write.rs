@@ -256,6 +256,7 @@ impl RequestHandler {
         self.check_limits(proposal)?;
         if matches!(path, Path::Settings) {
             Box::pin(check_schemas(context, op)).await?;
+            Box::pin(self.check_preferred_leaders(context, op)).await?;
         }
         // The number of prefixes with settings is limited, and so is that of leases. Each user gets only a share.
         let values = op.footprint().filter_map(setting_value).collect();

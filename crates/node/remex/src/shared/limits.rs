@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use arc_swap::ArcSwap;
 use remex_command::{CheckMark, Op};
 use remex_model::value_rules::ValueRules;
-use remex_model::{ClusterSettings, Limits};
+use remex_model::{ClusterSettings, Limits, PreferredLeaders};
 use tokio::sync::Mutex;
 
 use crate::shared::contested_keys::ContestedKeys;
@@ -30,6 +30,7 @@ pub(crate) struct NodeLimits {
     pub(crate) needs_previous: Arc<()>,
     audits_keys: AtomicBool,
     pub(crate) value_rules: ArcSwap<ValueRules>,
+    pub(crate) preferred_leaders: ArcSwap<PreferredLeaders>,
 }
 
 impl NodeLimits {
@@ -45,6 +46,7 @@ impl NodeLimits {
             table_turn: Mutex::default(),
             audits_keys: AtomicBool::new(false),
             value_rules: ArcSwap::default(),
+            preferred_leaders: ArcSwap::default(),
         }
     }
 
@@ -65,6 +67,7 @@ impl NodeLimits {
     /// Applies the stored settings of the cluster.
     pub(crate) fn apply(&self, settings: &ClusterSettings) {
         self.value_rules.store(Arc::clone(settings.value_rules()));
+        self.preferred_leaders.store(Arc::clone(settings.preferred_leaders()));
         self.current.store(Arc::new(settings.limits(&self.own)));
         if self.quotas.apply(&settings.quotas) {
             self.refusals.clear_quotas();

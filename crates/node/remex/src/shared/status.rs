@@ -35,6 +35,8 @@ pub(crate) struct StatusValues {
     pub(crate) is_crowded: bool,
     /// See [`remex_replica::Replica::waits_for_space`].
     pub(crate) waits_for_space: bool,
+    /// Whether the shutdown of the node has begun.
+    pub(crate) is_stopping: bool,
     /// When the driver began its last complete turn.
     pub(crate) turned_at: Option<Instant>,
     /// The last leader that has resigned, as far as this process knows.

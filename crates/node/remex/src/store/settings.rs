@@ -29,6 +29,7 @@ impl Store {
     }
 
     /// Changes a setting for the keys with a prefix, like `remex settings NAME VALUE --prefix PREFIX`. `None` removes its value.
+    /// A setting of the whole cluster, such as `preferred-leaders`, has the empty prefix.
     /// A new `value-format` or `value-schema` does not check the stored values.
     ///
     /// # Errors

@@ -25,3 +25,15 @@ async fn schema_refuses_values_also_after_a_restart() {
     store.put("a", "6").await.unwrap();
     store.close().await.unwrap();
 }
+
+#[tokio::test]
+async fn preferred_leader_must_be_a_member() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = alone(folder.path()).await;
+    let name = store.admin().node().name;
+    store.change_prefix_setting("", "preferred-leaders", Some(&name)).await.unwrap();
+    let unknown = store.change_prefix_setting("", "preferred-leaders", Some("typo")).await;
+    assert_eq!(unknown.unwrap_err().code, ErrorCode::BadRequest);
+    store.change_prefix_setting("", "preferred-leaders", None).await.unwrap();
+    store.close().await.unwrap();
+}

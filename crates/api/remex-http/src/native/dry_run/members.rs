@@ -1,6 +1,8 @@
 //! Describes changes of the members and of the leader.
 
-use remex_model::{Admin, Error, MemberAction, MemberRequest, MemberRole, MemberView, QuorumView};
+use remex_model::{
+    Admin, Error, MemberAction, MemberRequest, MemberRole, MemberView, NodeId, QuorumView,
+};
 use remex_ops::Call;
 
 use super::words::counted;
@@ -58,5 +60,15 @@ pub(in crate::native) async fn transfer(
         return Ok(format!("keep {name} the leader"));
     }
     let names: Vec<String> = members.into_iter().map(|member| member.name).collect();
-    Ok(format!("transfer leadership to {}", names.join(" or ")))
+    let mut would = format!("transfer leadership to {}", names.join(" or "));
+    if successors.iter().all(|id| leads_temporarily(admin, *id)) {
+        would.push_str(", until it returns to a preferred leader");
+    }
+    Ok(would)
+}
+
+/// Returns whether the setting `preferred-leaders` would take the leadership from this member again.
+pub(in crate::native) fn leads_temporarily(admin: &dyn Admin, member: NodeId) -> bool {
+    let preferred = admin.preferred_leaders();
+    !preferred.is_empty() && !preferred.contains(&member)
 }

@@ -7,6 +7,12 @@ use serde_json::json;
 
 pub(super) fn change(stored: &ClusterSettings, change: &SettingChange) -> Vec<String> {
     let setting = change.setting;
+    if setting == SettingId::PREFERRED_LEADERS {
+        let new = String::from_utf8_lossy(&change.text);
+        let [from, to] = [stored.preferred_leaders().as_str(), &*new]
+            .map(|names| if names.is_empty() { "none" } else { names });
+        return vec![format!("change {} from {from} to {to}", setting.name())];
+    }
     let scope = match &*String::from_utf8_lossy(&change.prefix) {
         "" => String::new(),
         prefix => format!(" for the prefix '{prefix}'"),

@@ -111,7 +111,8 @@ pub(crate) async fn transfer(
         admin::within(deadline, shared.admin().transfer_leadership(&context, to)).await?;
     let members = shared.admin().cluster().members;
     let name = members.into_iter().find(|member| member.id == id).map(|member| member.name);
-    let body = LeaderBody { leader: id.to_string(), name, term: term.get() };
+    let temporary = dry_run::members::leads_temporarily(shared.admin(), id).then_some(true);
+    let body = LeaderBody { leader: id.to_string(), name, term: term.get(), temporary };
     Ok(response::json(StatusCode::OK, &body, is_pretty))
 }
 

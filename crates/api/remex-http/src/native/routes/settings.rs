@@ -158,7 +158,8 @@ fn stored(settings: &ClusterSettings, setting: SettingId, prefix: &Bytes) -> Res
             true => format!("`{}` has no value in this cluster", setting.name()),
             false => format!("`{}` has no value for this prefix", setting.name()),
         };
-        let fallback = if setting.is_value_rule() { "" } else { "each node uses its own option; " };
+        let has_option = !setting.is_value_rule() && !setting.is_text();
+        let fallback = if has_option { "each node uses its own option; " } else { "" };
         Error::new(ErrorCode::NotFound, detail)
             .hint(for_http(format!("{fallback}for all stored values, send GET /v1/settings")))
     })
@@ -170,7 +171,12 @@ async fn set(call: &Call, parts: &Parts, changes: Vec<SettingChange>) -> Result<
     convert::written(call.write_extended(command).await?, &[]).map(drop)
 }
 
-fn listed_json(settings: &ClusterSettings, setting: SettingId, prefix: &[u8], value: u64) -> Value {
+fn listed_json(
+    settings: &ClusterSettings,
+    setting: SettingId,
+    prefix: &Bytes,
+    value: u64,
+) -> Value {
     let schema_bytes = settings.value_rules().schema_text(prefix).map_or(0, Bytes::len);
     if setting == SettingId::VALUE_SCHEMA && schema_bytes > LISTED_SCHEMA_BYTES_MAX {
         return format!("{schema_bytes} bytes").into();
@@ -178,19 +184,22 @@ fn listed_json(settings: &ClusterSettings, setting: SettingId, prefix: &[u8], va
     stored_json(settings, setting, prefix, value)
 }
 
-/// A schema is a string, because released clients expect no other values than strings and numbers.
-fn stored_json(settings: &ClusterSettings, setting: SettingId, prefix: &[u8], value: u64) -> Value {
-    match settings.value_rules().schema_text(prefix) {
-        Some(schema) if setting == SettingId::VALUE_SCHEMA => {
-            String::from_utf8_lossy(schema).into()
-        }
-        _ => value_json(setting, value),
+/// A schema or a list is a string, because released clients expect no other values than strings and numbers.
+fn stored_json(
+    settings: &ClusterSettings,
+    setting: SettingId,
+    prefix: &Bytes,
+    value: u64,
+) -> Value {
+    match settings.text(setting, prefix) {
+        Some(text) => String::from_utf8_lossy(&text).into(),
+        None => value_json(setting, value),
     }
 }
 
 fn changed_json(change: &SettingChange) -> Value {
-    if change.has_schema() {
-        return String::from_utf8_lossy(&change.schema).into();
+    if change.has_text() {
+        return String::from_utf8_lossy(&change.text).into();
     }
     change.value.map(|value| value_json(change.setting, value)).into()
 }

@@ -118,6 +118,7 @@ Output formats: table (default on a terminal), json.
 Examples:
   remex settings
   remex settings max-value-bytes 1MiB
+  remex settings preferred-leaders n1,n2
   remex settings history-age 90d --prefix app/
   remex settings history-age 1h --prefix log/
   remex settings history-age --prefix log/ --unset
@@ -202,6 +203,9 @@ fn describe(name: &str, value: &Value) -> String {
     let Some(text) = value.as_str() else { return value.to_string() };
     // A newer node can have settings that this program does not know.
     let Ok(setting) = SettingId::from_name(name) else { return text.to_owned() };
+    if setting.is_text() {
+        return text.to_owned();
+    }
     match setting.unit().parse(text) {
         Ok(number) => setting.unit().describe(number),
         Err(_unknown_form) => text.to_owned(),

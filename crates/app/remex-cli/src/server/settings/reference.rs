@@ -50,13 +50,16 @@ fn cluster_row(setting: SettingId) -> [String; 5] {
         if setting.is_value_rule() { setting.format(value) } else { setting.unit().describe(value) }
     };
     let default = match setting.default_value() {
-        u64::MAX if setting.is_value_rule() => "none".to_owned(),
+        u64::MAX if setting.is_text() => "none".to_owned(),
         u64::MAX => "no limit".to_owned(),
         value => format!("`{}`", format(value)),
     };
     let values = match setting.unit() {
         _ if setting.is_value_rule() => {
             "see the [guide](../how-to/refuse-bad-values.md)".to_owned()
+        }
+        _ if setting == SettingId::PREFERRED_LEADERS => {
+            "see the [guide](../how-to/tuning.md#preferred-leaders)".to_owned()
         }
         Unit::Switch => "`on`, `off`".to_owned(),
         Unit::Count | Unit::Bytes | Unit::Milliseconds => bounds(&setting.range(), format),

@@ -102,7 +102,7 @@ impl LeaderClient {
         }
     }
 
-    /// Transfers leadership to the voter with this name or id, or to the voter with the longest log. Waits
+    /// Transfers leadership to the voter with this name or id, or to the best successor. Waits
     /// until that voter is the leader.
     pub(crate) async fn transfer_leadership(
         &self,

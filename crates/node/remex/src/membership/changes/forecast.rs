@@ -54,6 +54,6 @@ pub(crate) fn check_transfer(cluster: &Cluster, to: Option<&str>) -> Result<Vec<
     let leader = cluster.leader().ok_or_else(|| no_leader(cluster))?;
     match find_wanted_leader(cluster, to)? {
         Some(to) if to == leader => Ok(vec![leader]),
-        to => find_successors(cluster, leader, to),
+        to => Ok(cluster.likely_successors(&find_successors(cluster, leader, to)?)),
     }
 }

@@ -10,7 +10,9 @@ use tokio::io::AsyncReadExt;
 use tokio::task::JoinSet;
 
 use super::PeerConnection;
-use crate::peers::cluster::{CLOCK_TAG, Direction, REPORT_TAG, Report};
+use crate::peers::cluster::{
+    CLOCK_TAG, Direction, PLACEMENT_TAG, PlacementReport, REPORT_TAG, Report,
+};
 use crate::peers::protocol::frame;
 use crate::shared::driver_inbox::Input;
 
@@ -125,6 +127,12 @@ fn take_frames(connection: &mut PeerConnection) -> Result<Vec<Input>, String> {
             let report = Report::decode(payload)
                 .map_err(|error| format!("cannot decode a report of the peer: {error}"))?;
             cluster.receive_report(peer, report);
+            continue;
+        }
+        if payload.first() == Some(&PLACEMENT_TAG) {
+            let report = PlacementReport::decode(payload)
+                .map_err(|error| format!("cannot decode the round trips of the peer: {error}"))?;
+            cluster.receive_placement(peer, report);
             continue;
         }
         if payload.first() == Some(&CLOCK_TAG) {

@@ -17,6 +17,7 @@
 //! | `peer`, `sender` | what this node knows about one peer, and how it sends messages to it |
 //! | `admit` | which nodes may connect |
 //! | `health`, `lag`, `obstacle` | which members can take log entries |
+//! | `placement` | the round trips, and which voter should lead |
 //! | `clocks` | the time of the log |
 //!
 //! Invariant: the map of peers is never modified, only replaced under the lock `claims`. So reading it needs no lock.
@@ -27,6 +28,7 @@ mod health;
 mod lag;
 mod obstacle;
 mod peer;
+mod placement;
 mod sender;
 
 use std::collections::BTreeMap;
@@ -44,6 +46,8 @@ use self::clocks::Clocks;
 use self::lag::Lags;
 pub(crate) use self::obstacle::{Cause, Obstacle, REPORT_TAG, Report};
 pub(crate) use self::peer::{Direction, Peer};
+use self::placement::Returns;
+pub(crate) use self::placement::{PLACEMENT_TAG, PlacementReport};
 pub(crate) use self::sender::PeerSender;
 use crate::Security;
 use crate::config::timeouts::ALIVE;
@@ -79,6 +83,8 @@ pub(crate) struct Cluster {
     clock: Mutex<Option<Clocks>>,
     /// Which members lag. It is empty unless this node leads.
     lags: Mutex<Lags>,
+    /// When the leadership returns to a preferred leader.
+    returns: Mutex<Returns>,
     /// Set while this node waits for a snapshot.
     snapshot_wait: Mutex<Option<Obstacle>>,
     /// Signals a change of `peers` to the task that keeps the connections.
@@ -111,6 +117,7 @@ impl Cluster {
             vitals: Mutex::new(Vitals { marks, ..Vitals::default() }),
             clock: Mutex::default(),
             lags: Mutex::default(),
+            returns: Mutex::default(),
             snapshot_wait: Mutex::default(),
             changed: Notify::new(),
             vitals_due: Notify::new(),
@@ -393,9 +400,7 @@ impl Cluster {
 
     /// Stores the status message of a peer.
     pub(crate) fn receive_vitals(&self, peer: &Peer, vitals: Vitals) {
-        if let Some(round_trip_us) = vitals.stamp.round_trip_us(micros(self.uptime())) {
-            peer.set_round_trip_us(round_trip_us);
-        }
+        self.measure_round_trip(peer, vitals.stamp);
         // A false log position would exclude a healthy member, so only those from the leader count (decision 004).
         if self.leader() == Some(peer.id) {
             let membership = self.membership();

@@ -15,6 +15,7 @@ use remex_replica::Vitals;
 use tokio::sync::Notify;
 
 use super::clocks::Clocks;
+use super::placement::{PlacementReport, RoundTripSamples};
 use super::sender::PeerSender;
 use super::{Obstacle, Report};
 use crate::config::timeouts::ALIVE;
@@ -50,6 +51,9 @@ pub(crate) struct Peer {
     pub(crate) has_connected: Notify,
     /// The last round trip time in microseconds, plus one. 0 means that no round trip was measured yet.
     round_trip_us: AtomicU64,
+    pub(super) round_trips: Mutex<RoundTripSamples>,
+    /// The last such report of the peer. It is empty for the releases up to 0.5.
+    pub(super) placement: Mutex<PlacementReport>,
     /// Sends on the control lane. If the peer has only one lane, that also takes the data.
     pub(crate) sender: PeerSender,
     pub(crate) data_sender: PeerSender,
@@ -132,6 +136,8 @@ impl Peer {
             refusal: Mutex::new(None),
             has_connected: Notify::new(),
             round_trip_us: AtomicU64::new(0),
+            round_trips: Mutex::default(),
+            placement: Mutex::default(),
             sender: PeerSender::default(),
             data_sender: PeerSender::default(),
             measurements: PeerMeasurements::default(),
@@ -279,6 +285,10 @@ impl Peer {
 
     /// Stores the name, addresses and version that the peer reports.
     pub(crate) fn update_info(&self, handshake: &Handshake) {
+        // After a downgrade, no new report would replace the last one.
+        if !handshake.has_two_lanes {
+            *lock(&self.placement) = PlacementReport::default();
+        }
         let mut info = lock(&self.info);
         info.member = handshake.node.clone();
         info.version = Some(handshake.version.clone());

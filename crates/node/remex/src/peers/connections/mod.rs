@@ -93,11 +93,16 @@ pub(crate) async fn run(
 /// Sends the status of this node to all peers.
 fn send_vitals(cluster: &Cluster) {
     let report = cluster.report();
+    let placement = cluster.placement_report();
     for peer in cluster.peers().values() {
         let mut out = Vec::new();
         frame::append(&mut out, |out| cluster.vitals_for(peer).encode(out));
         if peer.info().reads_reports {
             frame::append(&mut out, |out| report.encode(out));
+        }
+        // The second lane and this report came with the same release.
+        if peer.has_two_lanes() {
+            frame::append(&mut out, |out| placement.encode(out));
         }
         cluster.send_with_clock(peer, out);
     }

@@ -90,7 +90,7 @@ pub(crate) enum PeerRequest {
 pub(crate) enum LeaderRequest {
     /// Changes the membership.
     ChangeMembership { action: MemberAction, force: bool },
-    /// Transfers leadership to a voter, by name or id, or to the one whose log is the longest.
+    /// Transfers leadership to a voter, by name or id, or to the best successor.
     TransferLeadership { to: Option<String> },
     /// Changes the peer address of a member.
     Move { id: NodeId, address: String },

@@ -29,7 +29,7 @@ use crate::peers::no_leader::{explain_timeout, no_leader, unconfirmed};
 use crate::peers::protocol::frame;
 use crate::replica::snapshots::{SnapshotFetcher, SnapshotServer};
 use crate::shared::clock::LogClock;
-use crate::shared::driver_inbox::{ChangeError, DriverInbox, ResponseSender};
+use crate::shared::driver_inbox::{ChangeError, DriverInbox, Input, ResponseSender};
 use crate::shared::limits::NodeLimits;
 use crate::shared::measurements::Measurements;
 use crate::shared::rules::NodeRules;
@@ -144,7 +144,7 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
     }
 
     fn peer_facts(&self, peer: NodeId) -> PeerFacts {
-        PeerFacts { has_two_lanes: self.has_two_lanes(peer), ..PeerFacts::default() }
+        self.cluster.peer_facts(peer)
     }
 
     fn has_time_left(&self) -> bool {
@@ -270,6 +270,8 @@ impl OutputHandler {
         self.status.set_revision(applied.revision);
         if let Some(settings) = &applied.settings {
             self.limits.apply(settings);
+            // Unsetting the preferred leaders resets their waits, even if they are set again before the next tick.
+            self.cluster.observe_voters(settings.preferred_leaders(), Instant::now());
         }
         // Replacing a large value is much work, so requests want to know such keys without reading them.
         for change in &applied.changes {
@@ -354,6 +356,14 @@ impl OutputHandler {
         });
         if at_tick {
             self.publish_vitals(replica);
+            self.return_to_preferred_leader(core, now);
+        }
+    }
+
+    fn return_to_preferred_leader(&self, core: &Core, now: Instant) {
+        self.cluster.observe_voters(&self.limits.preferred_leaders.load(), now);
+        if let Some(successor) = self.cluster.begin_return(core, now) {
+            self.inbox.push(Input::TransferLeadership { to: Some(successor) });
         }
     }
 

@@ -123,8 +123,12 @@ impl Change {
 /// Transfer leadership to another voter
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Without NAME, the voter with the most complete log becomes the leader. The command returns once the
-new leader is elected. Requests in progress finish, and new requests wait for the new leader.
+Without NAME, a preferred leader takes over, or else the voter with the shortest round trip to a
+majority. The command returns once the new leader is elected. Requests in progress finish, and new
+requests wait for the new leader.
+
+If the setting preferred-leaders names only other voters, the leadership returns to one of them
+after 10 s or more. To move it permanently, change that setting.
 
 Output formats: value (default): name and term; json (the object of the API).
 
@@ -148,6 +152,12 @@ impl Transfer {
             return dry_run::ask(&requester, call, Failure::from).await?.print(globals, &[]);
         }
         let response = request(&requester, &call).await?;
+        if response.json::<serde_json::Value>().is_ok_and(|body| body["temporary"] == true) {
+            let unset = globals.suggest("settings preferred-leaders --unset");
+            globals.note(&format!(
+                "the leadership will return to a preferred leader; to prevent that: {unset}"
+            ));
+        }
         if format == Format::Json {
             return output::document(&response.body);
         }

@@ -3,6 +3,7 @@
 mod cause;
 mod expiry;
 pub(super) mod mirror;
+mod placement;
 mod warnings;
 
 use std::collections::BTreeSet;
@@ -91,6 +92,7 @@ impl Status {
             let commits = read_commits(&response);
             let backups = backups.map(|text| ("backups", text));
             let more = backups.into_iter().chain(mirror.map(|it| ("mirror", it.describe())));
+            let more = more.chain(placement::fields(&response));
             let mut text =
                 describe(&cluster, &commits, &cause, &response.endpoint, more.collect(), globals);
             text.extend(warnings.iter().map(|line| format!("! {line}\n")));

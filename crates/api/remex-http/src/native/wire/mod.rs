@@ -4,8 +4,8 @@
 use std::borrow::Cow;
 
 use remex_model::{
-    Admin, ClusterProblem, ClusterView, DiskUsage, EngineUsage, HealthCheck, Index, Key, LogUsage,
-    MemberView, NodeInfo, NodeStatus, QuorumView, Record,
+    Admin, ClusterProblem, ClusterView, DiskUsage, EngineUsage, HealthCheck, Key, LogUsage,
+    NodeInfo, NodeStatus, QuorumView, Record,
 };
 use remex_ops::diff::Hunk;
 use serde::de::Deserializer;
@@ -13,6 +13,7 @@ use serde::ser::Serializer;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
+pub(crate) use self::member::MemberBody;
 use super::lease;
 use super::value::{BytesBody, ValueFields};
 use crate::conventions::CheckBody;
@@ -400,28 +401,8 @@ body! {
     }
 }
 
-body! {
-    /// A member of the cluster. Response to all requests for a single member.
-    MemberBody from (member, admin): (MemberView, &dyn Admin) {
-        id: String = member.id.to_string(),
-        name: String = member.name,
-        role: &'static str = member.role.as_str(),
-        auto_promote: bool = member.auto_promote,
-        #[serde(rename = "awaited")]
-        pending: bool = member.pending,
-        leader: bool = member.leader,
-        client_url: String = member.client_url,
-        peer_address: String = member.peer_address,
-        version: Option<String> = member.version,
-        /// Git commit of the program, if it is known.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        commit: Option<String> = admin.program_commit(member.id),
-        match_index: Option<u64> = member.match_index.map(Index::get),
-        lag: Option<u64> = member.lag,
-        last_contact_ms: Option<u64> = member.last_contact_ms,
-        disk: Option<DiskBody> = member.disk.map(DiskBody::from),
-    }
-}
+// This module comes after the macro `body`, which it uses.
+mod member;
 
 /// Response to `GET /livez` and `GET /readyz` if all checks pass.
 #[derive(Debug, Serialize)]
@@ -472,6 +453,9 @@ pub(crate) struct LeaderBody {
     pub(crate) leader: String,
     pub(crate) name: Option<String>,
     pub(crate) term: u64,
+    /// True if the leadership will return to a preferred leader, and otherwise absent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) temporary: Option<bool>,
 }
 
 /// Response to `/v1/log-level`, and request body of `PUT /v1/log-level`.

@@ -73,6 +73,8 @@
  * @property {number | null} uptime_ms
  * @property {number | null} last_contact_ms
  * @property {{used_bytes: number, free_bytes: number, full: boolean} | null} disk
+ * @property {boolean} [preferred_leader]
+ * @property {{majority_ms: number | null, voters_ms: Record<string, number>}} [round_trips]
  */
 /**
  * @typedef {object} Cluster

@@ -85,7 +85,8 @@ test('the shown command adds a member, and a removal states its consequence', as
   await page.getByLabel('Name').fill('n4.example.com');
   const command = await page.locator('.command code').textContent();
   cluster.spawn('sh', ['-c', `exec ${command}`], { PATH: `${dirname(PROGRAM)}:${process.env.PATH}` });
-  await sees(page.getByRole('row', { name: /^n4/ }), 'follower');
+  await sees(page.getByRole('row', { name: /^n4/ }).first(), 'follower');
+  await sees(page.locator('.card', { hasText: 'Round trips' }), /\d ms/);
   await until('the end of the change', async () => {
     const { changing, quorum } = await cluster.call('GET', '/v1/cluster');
     return !changing && quorum.reachable === 4;
@@ -99,7 +100,7 @@ test('the shown command adds a member, and a removal states its consequence', as
   await sees(page.getByRole('dialog'), /3 voters, and 3 of them work. It can lose 1 more/);
   await assertAccessible(page);
   await click(page.getByRole('dialog'), 'Remove');
-  await page.getByRole('row', { name: /^n4/ }).waitFor({ state: 'detached' });
+  await page.getByRole('row', { name: /^n4/ }).first().waitFor({ state: 'detached' });
 
   await click(page, `Remove: ${leader.name}`);
   await sees(page.getByRole('dialog'), /If one more fails, the cluster stops.*It is the leader/);

@@ -3,7 +3,7 @@
 import { call } from '../api.js';
 import { live, subscribe } from '../cluster.js';
 import { fill, h, refresh } from '../dom.js';
-import { count, quote, time } from '../format.js';
+import { count, latency, quote, time } from '../format.js';
 import { ask, field, form, input } from '../forms.js';
 import { link } from '../route.js';
 import { isRoot, may } from '../session.js';
@@ -17,23 +17,41 @@ import { STATE_TONES } from './picture.js';
 /** @type {View} */
 export function members(main, params, signal) {
   const [subtitle, list, adding] = [h('span'), h('div', {}, h('p', { class: 'loading' }, 'Loading…')), h('div', { class: 'stack' })];
+  const distances = h('div');
   const isAdding = params.has('add') && isRoot();
   fill(main,
     heading('Members', subtitle, isRoot() && !isAdding && h('a', { class: 'button primary', href: link('members', { add: true }) }, 'Add a member')),
-    adding, card('All members', list));
+    adding, card('All members', list), distances);
   subscribe(signal, () => {
     if (!live.cluster) return;
     refresh(subtitle, sentence(live.cluster.description));
     refresh(list, table(['Name', 'State', 'Clients', 'Peers', 'Version', ''], live.cluster.members.map((member) => [
       [h('strong', {}, member.name), h('small', { class: 'muted key block' }, member.id)],
-      badge(member.state, STATE_TONES[member.state]),
+      [badge(member.state, STATE_TONES[member.state]), member.preferred_leader && h('small', { class: 'muted block' }, 'preferred leader')],
       h('code', {}, member.client_url || '–'),
       h('code', {}, member.peer_address),
       member.version ?? '–',
       actions(member),
     ])));
+    refresh(distances, roundTrips(live.cluster.members));
     if (isAdding && !adding.hasChildNodes()) fill(adding, addMember(live.cluster));
   });
+}
+
+/**
+ * @param {Member[]} all
+ * @returns {Child} a table with the time from each member to each voter
+ */
+function roundTrips(all) {
+  if (!all.some((it) => it.round_trips)) return null;
+  const voters = all.filter((it) => it.role === 'voter');
+  /** @type {(ms: number | null | undefined) => string} */
+  const show = (ms) => (typeof ms === 'number' ? latency(ms).join(' ') : '–');
+  return card('Round trips', table(['From', 'To a majority', ...voters.map((it) => `To ${it.name}`)], all.map(({ name, round_trips: trips }) => [
+    h('strong', {}, name),
+    h('strong', {}, show(trips?.majority_ms)),
+    ...voters.map((voter) => show(trips?.voters_ms[voter.id])),
+  ])));
 }
 
 /**
@@ -43,13 +61,18 @@ export function members(main, params, signal) {
 function actions(member) {
   const { id, name, role, state } = member;
   const path = `/v1/cluster/members/${id}`;
+  const isTemporary = () => {
+    const preferred = live.cluster?.members.filter((it) => it.preferred_leader) ?? [];
+    return preferred.length > 0 && preferred.every((it) => it.id !== id);
+  };
   /** @type {(label: string, title: string, body: () => Child[], request: () => Promise<unknown>, done: string) => HTMLElement} */
   const action = (label, title, body, request, done) => button(label, () => ask(title, {
     body: body(), label, tone: label === 'Remove' ? 'danger' : 'primary', action: () => request().then(() => toast(done)),
   }), { class: 'small', 'aria-label': `${label}: ${name}` });
   return [
     state === 'follower' && may('admin', { prefix: '' }) && action('Make leader', `Make ${name} the leader?`,
-      () => [h('p', {}, 'Writes wait for a moment while the leadership moves. No data changes.')],
+      () => [h('p', {}, 'Writes wait for a moment while the leadership moves. No data changes.'),
+        isTemporary() && notice('info', 'The leadership will return to a preferred leader. To move it permanently, change the setting preferred-leaders.')],
       () => call('POST', '/v1/cluster/leader/transfer', { json: { to: id } }), `${name} is the leader.`),
     role === 'learner' && isRoot() && action('Promote', `Make ${name} a voter?`, () => [consequence('POST', `${path}/promote`)],
       () => call('POST', `${path}/promote`), `${name} is a voter.`),

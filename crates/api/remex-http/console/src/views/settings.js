@@ -18,6 +18,7 @@ const spell = (value) => (typeof value === 'string' ? spellSetting(value) : valu
 
 const SCHEMA = 'value-schema';
 const FORMAT = 'value-format';
+const LEADERS = 'preferred-leaders';
 
 /** @type {(prefix: string) => Promise<string>} The list of settings lacks the text of a large schema. */
 const readSchema = async (prefix) => (await call('GET', `/v1/settings/${SCHEMA}`, { query: { prefix: fromText(prefix) || null } })).value;
@@ -29,6 +30,7 @@ const readSchema = async (prefix) => (await call('GET', `/v1/settings/${SCHEMA}`
  * @returns {Child}
  */
 function showSetting(name, value, prefix = '') {
+  if (name === LEADERS) return value ?? 'none';
   if (name !== SCHEMA) return spell(value) ?? 'no limit';
   if (!value) return 'none';
   const show = async () => inform(SCHEMA, field('Value', set(control(name, await readSchema(prefix)), { readonly: true })));
@@ -43,6 +45,7 @@ function showSetting(name, value, prefix = '') {
 function control(name, value) {
   if (name === FORMAT) return select(['json', 'yaml', 'toml', 'by-extension', 'any'], String(value));
   if (name === SCHEMA) return h('textarea', { rows: 12, required: true, spellcheck: 'false', placeholder: '{"type": "object"}' }, value);
+  if (name === LEADERS) return input({ value, required: true, placeholder: 'n1,n2' });
   return input({ value: spell(value), required: true, placeholder: '2h, 16MiB, 1000 or on' });
 }
 
@@ -163,7 +166,7 @@ export function settings(main, _params, signal) {
     return [
       card('For all keys', table(['Setting', 'Value', 'Meaning', ''], definitions.map((it) => [
         h('code', { class: 'nowrap' }, it.name),
-        h('strong', { class: 'nowrap' }, showSetting(it.name, values[it.name] ?? it.default)),
+        h('strong', { class: it.name === LEADERS ? 'key' : 'nowrap' }, showSetting(it.name, values[it.name] ?? it.default)),
         h('span', { class: 'muted' }, prose(it.description)),
         actions(it, '', values[it.name]),
       ]))),

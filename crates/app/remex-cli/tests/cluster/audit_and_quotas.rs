@@ -166,3 +166,12 @@ fn each_limit_refuses_with_the_name_of_its_quota() {
     run(&root, "quota remove team");
     run(&ada, "put app/b v");
 }
+
+#[test]
+fn first_record_of_a_revision_has_its_reason() {
+    let cluster = crate::cluster::start(1);
+    let script = "remex settings audit-keys on; remex put a 1; remex mv a b -m 'new name'; remex audit -o table";
+    let output = crate::cluster::edit_and_run::shell(&cluster, script);
+    let log = String::from_utf8_lossy(&output.stdout);
+    assert_eq!(log.matches("(new name)").count(), 1, "{output:?}");
+}

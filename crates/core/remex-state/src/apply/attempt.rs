@@ -205,7 +205,7 @@ impl<E: Engine> Attempt<'_, E> {
         writer.user_id = user_id;
         writer.run(writes, Vec::new())?;
         writer.finish();
-        sender.audit_keys(self.state, &self.changes[self.audited..]);
+        sender.audit_keys(self.state, &self.changes[self.audited..], None);
         self.audited = self.changes.len();
         Ok(())
     }
@@ -263,7 +263,7 @@ impl<E: Engine> Attempt<'_, E> {
             writer.deletes_through = progress.through;
         }
         writer.reads = self.reads;
-        writer.message = self.message.take();
+        writer.message.clone_from(&self.message);
         writer.user_id = self.identity.user_id;
         writer.returns_previous =
             self.identity.is_unrestricted || self.sender.origin.is_some_and(|it| it.wants_previous);
@@ -303,7 +303,7 @@ impl<E: Engine> Attempt<'_, E> {
     }
 
     fn audit_keys(&mut self) {
-        self.sender.audit_keys(self.state, &self.changes[self.audited..]);
+        self.sender.audit_keys(self.state, &self.changes[self.audited..], self.message.take());
         self.audited = self.changes.len();
     }
 }

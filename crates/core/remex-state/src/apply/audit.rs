@@ -4,7 +4,7 @@ use remex_command::{Action, Op};
 use remex_engine::Engine;
 use remex_model::audit::AuditRecord;
 use remex_model::auth::{Name, RuleChange};
-use remex_model::{AdminWrite, Caller, Origin, Setting, SettingId};
+use remex_model::{AdminWrite, Caller, Message, Origin, Setting, SettingId};
 
 use crate::read::Change;
 use crate::state::State;
@@ -41,8 +41,14 @@ impl Sender<'_> {
         records.map(classify).collect()
     }
 
-    /// Stores a record for each change of an audited key.
-    pub(super) fn audit_keys(self, state: &mut State<impl Engine>, changes: &[Change]) {
+    /// Stores a record for each change of an audited key. Only the first one gets the message, because one revision can have
+    /// more than 100,000 keys.
+    pub(super) fn audit_keys(
+        self,
+        state: &mut State<impl Engine>,
+        changes: &[Change],
+        mut message: Option<Message>,
+    ) {
         if !state.tables.settings.audits_keys {
             return;
         }
@@ -61,6 +67,7 @@ impl Sender<'_> {
                 revision: *revision,
                 action: action.to_owned(),
                 credential,
+                detail: message.take().map(|message| message.as_str().to_owned()),
                 key: Some(key.bytes().clone()),
                 value: record
                     .as_ref()

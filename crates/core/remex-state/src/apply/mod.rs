@@ -291,7 +291,7 @@ impl<E: Engine> State<E> {
         // Leases end before the commands run, so that no command can renew or use an expired one.
         expiry::end_leases(self, &mut entry.changes)?;
         // The keys of these leases were deleted by no client, so their audit records have no sender.
-        Sender::default().audit_keys(self, &entry.changes);
+        Sender::default().audit_keys(self, &entry.changes, None);
 
         entry.receipts.reserve(batch.commands.len());
         entry.changes.reserve(batch.commands.len());

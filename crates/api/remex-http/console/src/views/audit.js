@@ -69,7 +69,7 @@ function showRecord(record) {
     time(record.time),
     record.user ? account(record.user) : h('span', { class: 'muted' }, record.credential),
     badge(record.action),
-    [detail && prose(detail), key !== null && h('a', { class: 'key', href: link('history', { key }) }, display(key)),
+    [detail && prose(detail), ' ', key !== null && h('a', { class: 'key', href: link('history', { key }) }, display(key)),
       record.value !== undefined && h('code', { class: 'preview' }, preview(record))],
     h('code', { class: 'muted nowrap' }, record.address ?? '–'),
   ]);

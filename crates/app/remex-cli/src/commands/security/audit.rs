@@ -142,6 +142,10 @@ impl Page {
 
 fn describe(record: Record) -> String {
     let Record { sequence, action, credential, .. } = record;
+    let reason = match (action.as_str(), &record.detail) {
+        ("key.put" | "key.delete", Some(reason)) => format!("  ({reason})"),
+        _ => String::new(),
+    };
     let [time, address, request, subject] = [
         record.time,
         record.address,
@@ -155,7 +159,9 @@ fn describe(record: Record) -> String {
     };
     let value = record.value.map(|value| format!(" = {value}")).unwrap_or_default();
     output::on_a_line(
-        &format!("{sequence}  {time}  {user}  {address}  {request}  {action}  {subject}{value}"),
+        &format!(
+            "{sequence}  {time}  {user}  {address}  {request}  {action}  {subject}{reason}{value}"
+        ),
         8192,
     )
 }

@@ -197,3 +197,15 @@ fn readable_revisions_are_right_while_ages_change() {
         }
     }
 }
+
+#[test]
+fn limits_of_an_outer_prefix_do_not_shorten_an_inner_one_with_its_own() {
+    let mut store = Store::new(Options::default());
+    store.set(Setting::HistoryRevisions, "app/inner/", Some(1000));
+    let first = store.write(put("app/inner/a", "1"), "");
+    store.repeat("app/inner/a", 10);
+    store.set(Setting::HistoryRevisions, "app/", Some(1));
+    store.reload();
+    assert_eq!(store.oldest("app/other"), store.state.revision());
+    assert!(store.oldest("app/inner/a") <= first);
+}

@@ -64,7 +64,10 @@ impl Folders {
     /// Returns the oldest revision that the store or the keeper leaves to a folder.
     pub(super) fn bound_at(&self, position: usize, store: &History) -> Revision {
         match self.map[position].keeper {
-            Some(keeper) => self.map[keeper].history.oldest().max(store.floor()),
+            // A keeper only extends the history. Its other limits do not apply to an inner prefix with settings of its own.
+            Some(keeper) => {
+                self.map[keeper].history.oldest().min(store.oldest()).max(store.floor())
+            }
             None => store.oldest(),
         }
     }

@@ -405,7 +405,7 @@ impl Folders {
         for (position, entry) in self.map.entries.iter().enumerate() {
             let mut history = entry.value.history.clone();
             // Earlier releases know no owners, so each row must have the limit of its keys.
-            history.drop_before(self.map[self.limiting(position)].history.oldest());
+            history.drop_before(self.map[self.limiting(position, store)].history.oldest());
             if self.has_lasting {
                 // The row of the store has only the floor.
                 history.drop_before(self.bound_at(position, store));

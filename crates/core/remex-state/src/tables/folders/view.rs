@@ -57,15 +57,19 @@ impl Folders {
     }
 
     /// Returns the keeper or the owner if its history ends that of a folder. A member itself follows only with the next sweep.
-    pub(super) fn limiting(&self, position: usize) -> usize {
+    pub(super) fn limiting(&self, position: usize, store: &History) -> usize {
         let folder = &self.map[position];
+        let keeper = folder.keeper.filter(|it| self.map[*it].history.oldest() <= store.oldest());
         // Of equal candidates, the last one wins.
-        let candidates = [position].into_iter().chain(folder.owner).chain(folder.keeper);
+        let candidates = [position].into_iter().chain(folder.owner).chain(keeper);
         candidates.max_by_key(|it| self.map[*it].history.oldest()).unwrap_or(position)
     }
 
     pub(super) fn oldest_at(&self, position: usize, store: &History) -> Revision {
-        self.map[self.limiting(position)].history.oldest().max(self.bound_at(position, store))
+        self.map[self.limiting(position, store)]
+            .history
+            .oldest()
+            .max(self.bound_at(position, store))
     }
 
     /// Returns the oldest revision at which all keys of a range are readable.
@@ -83,7 +87,7 @@ impl Folders {
     /// Returns the folder that limits the history of a range most, unless the store limits it.
     pub(crate) fn shortest_in(&self, range: &KeyRange, store: &History) -> Option<FolderView<'_>> {
         let shortest = self.map.overlapping(range).max_by_key(|it| self.oldest_at(*it, store))?;
-        let folder = self.view(self.limiting(shortest));
+        let folder = self.view(self.limiting(shortest, store));
         let is_limiting = match folder.is_lasting {
             true => folder.history.oldest() >= store.floor(),
             false => folder.history.oldest() > store.oldest(),

@@ -97,7 +97,7 @@ fn new_rule_lists_all_violations_and_spares_locks_and_longer_prefixes() {
 #[test]
 fn removal_of_an_absent_rule_keeps_the_cluster_version() {
     let cluster = start(1);
-    for arguments in ["value-format", "value-schema --prefix p/"] {
+    for arguments in ["value-format", "value-schema --prefix p/", "preferred-leaders"] {
         exits(&cluster, 0, &format!("remex settings {arguments} --unset"));
     }
     let text = cluster.nodes()[0].get("/v1/cluster").unwrap().text();

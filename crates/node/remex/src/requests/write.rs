@@ -171,9 +171,10 @@ impl RequestHandler {
         context: &Context<'_>,
         mut proposal: Proposal,
     ) -> Result<Receipt, Error> {
-        // A cluster whose version is too low for value rules has none. An entry would only prevent a downgrade.
+        // A cluster whose version is too low for these settings has none. An entry would only prevent a downgrade.
+        let is_recent = |it: SettingId| it.is_value_rule() || it == SettingId::PREFERRED_LEADERS;
         if let Op::Settings(changes) = &proposal.op
-            && changes.iter().all(|change| change.setting.is_value_rule() && change.value.is_none())
+            && changes.iter().all(|change| is_recent(change.setting) && change.value.is_none())
         {
             let replica = self.wait_linearizable(context).await?;
             let state = read(&replica.state);

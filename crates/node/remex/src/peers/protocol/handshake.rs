@@ -45,8 +45,9 @@ const PROGRAM_COMMIT: u32 = 3;
 /// The extension whose data is the name of a [`FrontEnd`]. It is omitted for `remex serve`.
 const FRONT_END: u32 = 4;
 
-/// The extension without data by which a node announces that it accepts [`Purpose::DataLane`].
-const HAS_TWO_LANES: u32 = 8;
+/// The extension without data by which a node announces that it accepts [`Purpose::DataLane`], and all messages of
+/// release 0.6. The number 8 stays reserved, because development builds with fewer messages use it.
+const HAS_TWO_LANES: u32 = 10;
 
 /// The extension whose data is [`Handshake::expected_name`].
 const EXPECTED_NAME: u32 = 6;

@@ -217,10 +217,13 @@ async fn import_user(
     }
     result.users += u64::from(added.is_ok());
     if added == Err(Status::USER_EXISTS) {
-        result
-            .omissions
-            .push(format!("{subject} was not imported: it already exists, and keeps its password"));
-        result.has_losses |= !no_password;
+        let mut omission = format!("{subject} was not imported: it already exists");
+        if !no_password {
+            omission.push_str(", so its password from etcd works only if you set it with `remex auth user passwd`");
+        }
+        result.omissions.push(omission);
+        // The guide has the operator enable users first, so this is no failure for the account that runs the import.
+        result.has_losses |= !no_password && !is_operator;
     } else if !result.check(&subject, added)? {
         return Ok(result);
     }

@@ -24,7 +24,7 @@ pub enum Mode {
     Writable = 2,
 }
 
-/// Revisions that etcd has compacted before the mirror got them.
+/// Revisions that etcd has compacted before the mirror got them, or that were too large to load at once.
 // Exhaustive: the fields are the replicated format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Gap {

@@ -29,7 +29,7 @@ pub(super) struct MirrorBody {
     gaps: Vec<MirrorGapBody>,
 }
 
-/// Revisions that etcd compacted before the mirror got them.
+/// Revisions that etcd compacted before the mirror got them, or that were too large to load at once.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 struct MirrorGapBody {

@@ -336,7 +336,7 @@ impl Import {
         if summary.accounts.has_losses && !self.accept_account_loss {
             let message = "the keys are imported, but the accounts above are incomplete";
             return Err(Failure::new(Exit::CheckFailed, message)
-                .hint("before clients connect, correct these accounts with `remex auth user`, or for those without the role root, repeat the command with --replace"));
+                .hint("before clients connect, correct these accounts, or repeat the command with --replace"));
         }
         Ok(())
     }

@@ -60,6 +60,8 @@ pub enum CoreBug {
     OldTermCommittedEarly,
     /// The leader allows shortcuts during a change of members.
     ShortcutDuringChange,
+    /// A read relies on a report of a follower from before the read began.
+    OldReportBelieved,
 }
 
 impl Config {

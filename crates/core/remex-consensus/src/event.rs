@@ -209,8 +209,8 @@ pub struct Leadership {
 /// What the host knows about another member. No guarantee relies on it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PeerFacts {
-    /// Whether it has both [lanes](crate::Lane), and so decodes all messages. The releases up to 0.5 have one.
-    pub has_two_lanes: bool,
+    /// Whether it has both [lanes](crate::Lane), and decodes the messages that came with release 0.6.
+    pub has_protocol_0_6: bool,
     /// Whether it is a preferred leader, and has been healthy for long enough.
     pub is_preferred: bool,
     /// The time in which it gets responses from a majority of the voters, in microseconds.

@@ -188,8 +188,8 @@ impl Message {
         }
     }
 
-    /// Returns whether only a peer with two lanes can decode this message. The releases up to 0.5 have one.
-    pub fn needs_two_lanes(&self) -> bool {
+    /// Returns whether the releases up to 0.5 cannot decode this message.
+    pub fn needs_protocol_0_6(&self) -> bool {
         matches!(
             self,
             Self::ReadRequest { term: Some(_), .. }

@@ -92,9 +92,6 @@ pub(crate) struct Proposals {
     last_batch: u64,
     /// The highest term of an applied entry.
     applied_term: Term,
-    /// Whether a retry leaves out the proposals. On a narrow link the original is usually only late, and copies would delay
-    /// all later messages.
-    pub(crate) has_short_retries: bool,
 }
 
 impl Proposals {
@@ -230,7 +227,16 @@ impl Proposals {
 
     /// Returns the messages whose proposals are still unresolved after `retry_ticks`, or later if they are large. A repeated
     /// message has the same number, by which the leader of `term` recognizes it. Also forgets finished messages.
-    pub(crate) fn retries(&mut self, term: Term, now: u64, retry_ticks: u64) -> Vec<Message> {
+    ///
+    /// Short retries leave out the proposals. On a narrow link the original is usually only late, and copies would delay
+    /// all later messages.
+    pub(crate) fn retries(
+        &mut self,
+        term: Term,
+        now: u64,
+        retry_ticks: u64,
+        are_short: bool,
+    ) -> Vec<Message> {
         let run_id = self.run_id;
         let mut messages = Vec::new();
         self.forwarded.retain(|&batch, forwarded| {
@@ -244,7 +250,7 @@ impl Proposals {
             // A later leader must not get the proposals before `start_term` has shown that they are lost.
             if forwarded.term == term {
                 forwarded.sent_at = now;
-                if self.has_short_retries {
+                if are_short {
                     commands.clear();
                 }
                 messages.push(Message::Forward { run_id, batch, term, commands });
@@ -341,13 +347,13 @@ mod tests {
     fn retry_of_a_forward_keeps_its_number() {
         let mut proposals = with(&[1, 2]);
         let (first, commands) = forward(&mut proposals, 1, 10);
-        assert!(proposals.retries(Term(1), 12, 3).is_empty());
+        assert!(proposals.retries(Term(1), 12, 3, false).is_empty());
         proposals.resolve(commands[0].id);
-        let (again, left) = number_and_commands(proposals.retries(Term(1), 13, 3).remove(0));
+        let (again, left) = number_and_commands(proposals.retries(Term(1), 13, 3, false).remove(0));
         assert_eq!((again, sequences(&left)), (first, vec![2]));
-        assert!(proposals.retries(Term(2), 20, 3).is_empty(), "the forward names term 1");
+        assert!(proposals.retries(Term(2), 20, 3, false).is_empty(), "the forward names term 1");
         proposals.resolve(commands[1].id);
-        assert!(proposals.retries(Term(1), 30, 3).is_empty());
+        assert!(proposals.retries(Term(1), 30, 3, false).is_empty());
         assert!(proposals.forwarded.is_empty());
     }
 
@@ -394,7 +400,7 @@ mod tests {
         let mut proposals = Proposals::new(7);
         proposals.add(1, vec![0; 10 << 20].into(), 100);
         forward(&mut proposals, 1, 0);
-        assert!(proposals.retries(Term(1), 17, 3).is_empty());
-        assert_eq!(proposals.retries(Term(1), 18, 3).len(), 1);
+        assert!(proposals.retries(Term(1), 17, 3, false).is_empty());
+        assert_eq!(proposals.retries(Term(1), 18, 3, false).len(), 1);
     }
 }

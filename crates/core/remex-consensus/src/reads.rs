@@ -19,6 +19,9 @@ use remex_model::{Index, NodeId};
 /// Limit for the rounds that run at the same time.
 const ROUNDS_MAX: usize = 128;
 
+/// Limit for the read requests of followers that wait for a round.
+const FOLLOWER_READS_MAX: usize = 256;
+
 /// A new round starts once it has at least one read for this many in the running rounds. So under any load, about this
 /// many rounds are spread over a round trip, and a read waits only for a small part of it.
 const ROUNDS_PER_TRIP: usize = 16;
@@ -91,9 +94,14 @@ impl Reads {
 
     /// Adds a read request of a follower, unless an equal one already waits. A retry that arrives later gets a response of its own.
     pub(crate) fn add_follower_read(&mut self, read: FollowerRead) {
-        if !self.follower_reads.contains(&read) {
-            self.follower_reads.push(read);
+        if self.follower_reads.contains(&read) {
+            return;
         }
+        // While no round ends, followers keep replacing their expired requests. They repeat one that they still need.
+        if self.follower_reads.len() == FOLLOWER_READS_MAX {
+            self.follower_reads.remove(0);
+        }
+        self.follower_reads.push(read);
     }
 
     /// Starts to confirm all waiting reads: on the leader with a round of heartbeats, on a follower
@@ -258,6 +266,16 @@ mod tests {
         let newest = reads.retry(3, 3).unwrap();
         finish(&mut reads, newest, Index(1));
         assert_eq!(reads.take_ready(Index(1)).len() + reads.waiting.len(), 40_000);
+    }
+
+    #[test]
+    fn requests_of_followers_are_bounded_while_no_round_ends() {
+        let mut reads = Reads::default();
+        for context in 0..10_000 {
+            reads.add_follower_read(FollowerRead { peer: NodeId(2), run_id: 1, context });
+            reads.start_round(0, Index(0));
+        }
+        assert!(reads.unfinished() <= FOLLOWER_READS_MAX + ROUNDS_MAX);
     }
 
     #[test]

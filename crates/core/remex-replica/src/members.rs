@@ -97,3 +97,38 @@ pub fn check_rejoin(
     let remains = |voter| voter != id && progress_of(voter).is_some_and(has_all);
     if membership.quorum(remains).is_lost() { Err(RejoinRefusal::NoQuorum) } else { Ok(()) }
 }
+
+#[cfg(test)]
+mod tests {
+    use remex_model::Incarnation;
+
+    use super::*;
+
+    #[test]
+    fn member_rejoins_only_when_the_others_have_what_was_announced_to_it() {
+        let member = |id| Member {
+            id: NodeId(id),
+            incarnation: Incarnation(id),
+            name: format!("n{id}"),
+            peer_address: String::new(),
+            client_url: String::new(),
+            promote: true,
+        };
+        let progress = |id, matched, announced| Progress {
+            id: NodeId(id),
+            role: VotingRole::Voter,
+            matched: Index(matched),
+            announced: Index(announced),
+            active: true,
+            needs_snapshot: false,
+            is_up_to_date: true,
+            received_bytes: 0,
+            has_stalled_link: false,
+        };
+        let membership = Membership::initial([1, 2, 3].map(member));
+        for (matched, expected) in [(7, Err(RejoinRefusal::NoQuorum)), (8, Ok(()))] {
+            let known = [progress(1, 9, 0), progress(2, matched, 9), progress(3, 7, 8)];
+            assert_eq!(check_rejoin(&membership, NodeId(3), &known), expected);
+        }
+    }
+}

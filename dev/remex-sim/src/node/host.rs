@@ -221,10 +221,10 @@ impl Host<SimulatedStorage, Requester> for SimulatedHost<'_> {
 
     fn peer_facts(&self, peer: NodeId) -> PeerFacts {
         // During an upgrade, every second member counts as release 0.5.
-        let has_two_lanes = self.env.settings.is_upgraded || peer.get().is_multiple_of(2);
+        let has_protocol_0_6 = self.env.settings.is_upgraded || peer.get().is_multiple_of(2);
         // These values are arbitrary, because any successor must be safe.
         let majority_round_trip_us = Some(peer.get() % 3);
-        PeerFacts { has_two_lanes, is_preferred: false, majority_round_trip_us }
+        PeerFacts { has_protocol_0_6, is_preferred: false, majority_round_trip_us }
     }
 
     fn has_time_left(&self) -> bool {

@@ -38,7 +38,6 @@ use slog::{Discard, Logger, o};
 use self::membership::PendingLeave;
 use self::shortcuts::{Announcement, Announcements};
 use self::slowness::Slowness;
-use self::successor::RecentEnds;
 use crate::active_peers::ActivePeers;
 use crate::apply_queue::ApplyQueue;
 use crate::proposals::Proposals;
@@ -84,7 +83,8 @@ pub struct Core {
     peers: BTreeMap<NodeId, PeerFacts>,
     announcements: Announcements,
     last_announcement: Announcement,
-    recent_ends: RecentEnds,
+    /// The last entry of the log at each of the recent ticks, the oldest first.
+    recent_ends: VecDeque<Index>,
     apply_queue: ApplyQueue,
     leadership: Leadership,
     /// Last entry that was returned in [`Effect::Apply`].
@@ -148,7 +148,7 @@ impl Core {
             peers: BTreeMap::new(),
             announcements: Announcements::default(),
             last_announcement: Announcement::default(),
-            recent_ends: RecentEnds::default(),
+            recent_ends: VecDeque::new(),
             apply_queue: ApplyQueue::default(),
             leadership,
             applied: start.applied,

@@ -29,6 +29,9 @@
 //! An announced entry may never be committed, so a read that waits for one starts again under a new leader
 //! ([`crate::reads`]). A node in repair runs no core, so it takes no shortcut. If its log is lost, the other members must
 //! have all that was announced to it before it rejoins ([`Progress::announced`](crate::Progress::announced)).
+//!
+//! The transcripts 41 to 48 show these rules, and `tests/model` explores them. Each `CoreBug` is a deliberate defect that
+//! the model must find. A node never has one.
 
 use std::collections::BTreeMap;
 
@@ -37,7 +40,7 @@ use raft::{ProgressState, StateRole};
 use remex_model::{Index, NodeId, Term, VotingRole};
 
 use super::Core;
-use crate::reads::{FollowerRead, round_of};
+use crate::reads::{ConfirmedRound, FollowerRead, round_of};
 use crate::{CoreBug, Effect, Message};
 
 /// Two nodes are a majority of at most this many voters.
@@ -67,15 +70,6 @@ impl Announcements {
     /// Returns the last entry that was announced to a follower.
     pub(super) fn to(&self, follower: NodeId) -> Index {
         self.0.get(&follower).map_or(Index(0), |announced| announced.index)
-    }
-
-    /// Rule 4: returns the last entry that a follower may have committed by itself before a round of reads began.
-    pub(super) fn commit_max_before(&self, round: u64) -> Index {
-        let commit_max = |announced: &Announced| match announced.reported_round >= round {
-            true => announced.index.min(announced.reported_index),
-            false => announced.index,
-        };
-        self.0.values().map(commit_max).max().unwrap_or_default()
     }
 
     /// Records how far a follower had synced when it sent a heartbeat response of this term.
@@ -123,7 +117,7 @@ impl Core {
 
     /// An announcement to a silent follower would only delay reads, because no report limits it.
     fn can_use_announcement(&self, follower: NodeId) -> bool {
-        self.peer(follower).has_two_lanes
+        self.peer(follower).has_protocol_0_6
             && self.active_peers.is_active(follower)
             && self.mode_of(follower.get()) != Some(ProgressState::Snapshot)
     }
@@ -164,7 +158,7 @@ impl Core {
     /// Rule 3, on a follower: returns the request for a round of reads. A new term restarts all rounds, so this node was
     /// in the named term when the round began.
     pub(super) fn read_request(&self, leader: NodeId, context: u64) -> Message {
-        let term = self.peer(leader).has_two_lanes.then_some(self.leadership.term);
+        let term = self.peer(leader).has_protocol_0_6.then_some(self.leadership.term);
         Message::ReadRequest { run_id: self.config.run_id, context, term }
     }
 
@@ -185,9 +179,26 @@ impl Core {
                 return;
             }
             // The announced entries may be slow. A round can find a lower index, and the follower uses the one that it
-            // reaches first. So the shortcut never delays a read.
+            // reaches first. So the shortcut delays a read only if a follower falls silent after an announcement.
         }
         self.reads.add_follower_read(read);
+    }
+
+    /// Rule 4: returns the index for the reads of a round. It falls as the reports of the followers arrive.
+    pub(super) fn read_index(&self, round: ConfirmedRound) -> Index {
+        let believes_old_reports = self.config.bug == Some(CoreBug::OldReportBelieved);
+        let mut index = round.index;
+        for announced in self.announcements.0.values() {
+            // Announcements after the start of the round cannot concern its reads.
+            let mut may_have_committed = announced.index.min(round.announced);
+            if announced.reported_round >= round.context
+                || (believes_old_reports && announced.reported_round > 0)
+            {
+                may_have_committed = may_have_committed.min(announced.reported_index);
+            }
+            index = index.max(may_have_committed);
+        }
+        index
     }
 
     /// Rule 4: returns the last announced entry, which a read that begins now must include.

@@ -68,7 +68,7 @@ impl Core {
     fn tick(&mut self, effects: &mut Vec<Effect>) {
         self.now += 1;
         self.active_peers.tick();
-        self.recent_ends.record(self.last_index());
+        self.record_end();
         self.slowness.leader_silent_ticks += 1;
         self.tick_election();
         if self.is_leader() {
@@ -93,8 +93,10 @@ impl Core {
         }
         let Some(leader) = self.leadership.leader else { return };
         let retry_ticks = self.config.retry_ticks;
-        self.proposals.has_short_retries = self.peer(leader).has_two_lanes;
-        for forward in self.proposals.retries(self.leadership.term, self.now, retry_ticks) {
+        let are_short = self.peer(leader).has_protocol_0_6;
+        for forward in
+            self.proposals.retries(self.leadership.term, self.now, retry_ticks, are_short)
+        {
             self.send(leader, forward, effects);
         }
         if let Some(context) = self.reads.retry(self.now, retry_ticks) {
@@ -299,10 +301,7 @@ impl Core {
     /// Ends the confirmed rounds of reads whose index is committed, and responds to the followers in them.
     pub(super) fn finish_read_rounds(&mut self, effects: &mut Vec<Effect>) {
         while let Some(round) = self.reads.oldest_confirmed() {
-            // Announcements after the start of the round cannot concern its reads.
-            let at_followers =
-                round.announced.min(self.announcements.commit_max_before(round.context));
-            let index = round.index.max(at_followers);
+            let index = self.read_index(round);
             if index > self.commit() {
                 return;
             }

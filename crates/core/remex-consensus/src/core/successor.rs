@@ -10,21 +10,15 @@ use remex_model::{Index, NodeId};
 use super::Core;
 use crate::Progress;
 
-/// A voter keeps up if it has the entries that the leader had this many ticks ago. Under load, none has the newest ones.
-const KEEP_UP_TICKS: usize = 4;
-
-/// The last entry of the log at each of the recent ticks, the oldest first.
-#[derive(Debug, Default)]
-pub(super) struct RecentEnds([Index; KEEP_UP_TICKS]);
-
-impl RecentEnds {
-    pub(super) fn record(&mut self, last: Index) {
-        self.0[0] = last;
-        self.0.rotate_left(1);
-    }
-}
-
 impl Core {
+    /// Notes the end of the log at a tick.
+    pub(super) fn record_end(&mut self) {
+        if self.recent_ends.len() > self.config.election_ticks / 2 {
+            self.recent_ends.pop_front();
+        }
+        self.recent_ends.push_back(self.last_index());
+    }
+
     /// Transfers the leadership to `to`, or to the best successor.
     pub(super) fn transfer_leadership(&mut self, to: Option<NodeId>) {
         // `progress` may be outdated, so the current role is checked too. On a follower, the Raft
@@ -51,8 +45,9 @@ impl Core {
         candidates.iter().max_by_key(merit).map(|member| member.id)
     }
 
-    /// Returns the entry that a member must have to keep up with this leader.
+    /// Returns the entry that a member must have to keep up: the last one of half an election timeout ago. Under load, none
+    /// has the newest entry, and a transfer may take a whole timeout.
     pub fn recent_end(&self) -> Index {
-        self.recent_ends.0[0]
+        self.recent_ends.front().copied().unwrap_or(self.last_index())
     }
 }

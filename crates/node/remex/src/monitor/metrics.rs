@@ -249,7 +249,7 @@ fn members(replica: &ReplicaHandle, snapshot: &StatusValues, metrics: &mut Vec<M
         let label = || vec![("peer", cluster.name(peer.id))];
         connected.push((label(), number(u64::from(peer.is_connected()))));
         failures.push((label(), number(peer.send_failures())));
-        trips.extend(peer.round_trip_us().map(|us| (label(), number(us) / 1e6)));
+        trips.extend(peer.last_round_trip_us().map(|us| (label(), number(us) / 1e6)));
         lags.extend(lag(peer.id).map(|entries| (label(), number(entries))));
     }
     let connected_help = "1 if the peer's connection is open.";

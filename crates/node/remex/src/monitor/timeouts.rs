@@ -16,10 +16,10 @@ const ELECTION_ROUND_TRIPS_MIN: u64 = 5;
 /// The advised election timeout has this many heartbeats.
 const ELECTION_HEARTBEATS: u64 = 10;
 
-/// Returns whether the release of a member has this check, which came with the second lane.
+/// Returns whether the release of a member has this check.
 pub(super) fn is_checked_by(node: &NodeContext, member: NodeId) -> bool {
     let Some(replica) = node.requests.replica() else { return true };
-    replica.cluster.peers().get(&member).is_none_or(|peer| peer.has_two_lanes())
+    replica.cluster.peers().get(&member).is_none_or(|peer| peer.has_protocol_0_6())
 }
 
 pub(super) fn check(node: &NodeContext, own: &MemberView, report: &mut NodeReport) {

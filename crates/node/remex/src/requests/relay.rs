@@ -166,7 +166,7 @@ fn list_members(cluster: &Cluster, preferred: Option<NodeId>) -> Vec<Member> {
     for peer in cluster.peers().values() {
         let info = peer.info();
         // The request came with the same release as the second lane.
-        if info.has_two_lanes {
+        if info.has_protocol_0_6 {
             members.push(info.member);
         }
     }

@@ -188,8 +188,11 @@ fn cluster_with_far_member() -> Cluster {
     let leader = cluster.leader();
     cluster.handle(leader, Event::Transfer { to: Some(NodeId(1)) });
     for (id, round_trip_us) in [(2, 1_000), (3, 40_000)] {
-        let facts =
-            PeerFacts { majority_round_trip_us: Some(round_trip_us), ..PeerFacts::default() };
+        let facts = PeerFacts {
+            has_protocol_0_6: true,
+            majority_round_trip_us: Some(round_trip_us),
+            ..PeerFacts::default()
+        };
         cluster.facts.insert(NodeId(id), facts);
     }
     cluster.tick(5);
@@ -202,7 +205,7 @@ fn near_voter_is_the_successor_until_it_lags() {
     cluster.slow.push(NodeId(2));
     cluster.propose(1, 1);
     assert_eq!(cluster.node(1).core.successor(|_| true), Some(NodeId(2)));
-    cluster.tick(5);
+    cluster.tick(11);
     cluster.handle(1, Event::Transfer { to: None });
     assert_eq!(cluster.leader_now(), Some(3));
 }

@@ -273,7 +273,8 @@ impl Cluster {
     fn handle_all(&mut self, mut queue: VecDeque<(NodeId, Event)>) {
         while let Some((id, event)) = queue.pop_front() {
             let Some(node) = self.nodes.get_mut(&id) else { continue };
-            let default = PeerFacts { has_two_lanes: !self.is_plain_raft, ..PeerFacts::default() };
+            let default =
+                PeerFacts { has_protocol_0_6: !self.is_plain_raft, ..PeerFacts::default() };
             node.core.update_peers(|id| self.facts.get(&id).copied().unwrap_or(default));
             let mut effects = Vec::new();
             node.core.handle([event], BatchTime::default(), &mut effects);

@@ -138,7 +138,7 @@ async fn members_connect_and_exchange_vitals() {
     second.serve(&membership, Marks::default());
     let cluster = first.cluster.as_ref().unwrap();
     let peer = cluster.peers()[&NodeId(2)].clone();
-    wait::until_async("a round trip", async || peer.round_trip_us().is_some()).await;
+    wait::until_async("a round trip", async || peer.last_round_trip_us().is_some()).await;
     assert!(cluster.is_alive(&peer));
     let vitals = peer.vitals().unwrap();
     assert_eq!(vitals.run_ids, [(NodeId(1), 71)]);

@@ -77,7 +77,7 @@ fn handshake(cluster: ClusterId) -> Handshake {
         is_observable: true,
         expected_name: None,
         exemptions: remex_tls::Exemptions::default(),
-        has_two_lanes: true,
+        has_protocol_0_6: true,
         front_end: remex_input::hint::FrontEnd::Serve,
     }
 }

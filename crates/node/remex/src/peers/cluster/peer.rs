@@ -50,7 +50,7 @@ pub(crate) struct Peer {
     /// Signals that the peer has connected to this node, and so has sent its current address.
     pub(crate) has_connected: Notify,
     /// The last round trip time in microseconds, plus one. 0 means that no round trip was measured yet.
-    round_trip_us: AtomicU64,
+    last_round_trip_us: AtomicU64,
     pub(super) round_trips: Mutex<RoundTripSamples>,
     /// The last such report of the peer. It is empty for the releases up to 0.5.
     pub(super) placement: Mutex<PlacementReport>,
@@ -72,8 +72,8 @@ pub(crate) struct PeerInfo {
     pub(crate) reads_reports: bool,
     /// Whether it responds to the requests of `remex doctor` for a report.
     pub(crate) is_observable: bool,
-    /// See [`Handshake::has_two_lanes`].
-    pub(crate) has_two_lanes: bool,
+    /// See [`Handshake::has_protocol_0_6`].
+    pub(crate) has_protocol_0_6: bool,
     pub(crate) program_commit: Option<String>,
 }
 
@@ -120,7 +120,7 @@ impl Peer {
                 supports: None,
                 reads_reports: false,
                 is_observable: false,
-                has_two_lanes: false,
+                has_protocol_0_6: false,
                 program_commit: None,
             }),
             provisional: AtomicBool::new(provisional),
@@ -135,7 +135,7 @@ impl Peer {
             report: Mutex::new(None),
             refusal: Mutex::new(None),
             has_connected: Notify::new(),
-            round_trip_us: AtomicU64::new(0),
+            last_round_trip_us: AtomicU64::new(0),
             round_trips: Mutex::default(),
             placement: Mutex::default(),
             sender: PeerSender::default(),
@@ -144,20 +144,20 @@ impl Peer {
         }
     }
 
-    pub(crate) fn has_two_lanes(&self) -> bool {
-        lock(&self.info).has_two_lanes
+    pub(crate) fn has_protocol_0_6(&self) -> bool {
+        lock(&self.info).has_protocol_0_6
     }
 
     pub(crate) fn sender_of(&self, lane: Lane) -> &PeerSender {
         match lane {
-            Lane::Data if self.has_two_lanes() => &self.data_sender,
+            Lane::Data if self.has_protocol_0_6() => &self.data_sender,
             Lane::Data | Lane::Control => &self.sender,
         }
     }
 
     /// Sends one message at once, unless the release of the peer does not know it.
     pub(crate) fn send(&self, message: &Message) {
-        if message.needs_two_lanes() && !self.has_two_lanes() {
+        if message.needs_protocol_0_6() && !self.has_protocol_0_6() {
             return;
         }
         let mut frames = Vec::new();
@@ -286,7 +286,7 @@ impl Peer {
     /// Stores the name, addresses and version that the peer reports.
     pub(crate) fn update_info(&self, handshake: &Handshake) {
         // After a downgrade, no new report would replace the last one.
-        if !handshake.has_two_lanes {
+        if !handshake.has_protocol_0_6 {
             *lock(&self.placement) = PlacementReport::default();
         }
         let mut info = lock(&self.info);
@@ -295,7 +295,7 @@ impl Peer {
         info.supports = Some(handshake.supports);
         info.reads_reports = handshake.reads_reports;
         info.is_observable = handshake.is_observable;
-        info.has_two_lanes = handshake.has_two_lanes;
+        info.has_protocol_0_6 = handshake.has_protocol_0_6;
         info.program_commit.clone_from(&handshake.program_commit);
     }
 
@@ -334,12 +334,12 @@ impl Peer {
     }
 
     /// Returns the last round trip time in microseconds.
-    pub(crate) fn round_trip_us(&self) -> Option<u64> {
-        self.round_trip_us.load(Ordering::Relaxed).checked_sub(1)
+    pub(crate) fn last_round_trip_us(&self) -> Option<u64> {
+        self.last_round_trip_us.load(Ordering::Relaxed).checked_sub(1)
     }
 
     pub(crate) fn set_round_trip_us(&self, round_trip_us: u64) {
         self.measurements.round_trips.record(Duration::from_micros(round_trip_us));
-        self.round_trip_us.store(round_trip_us.saturating_add(1), Ordering::Relaxed);
+        self.last_round_trip_us.store(round_trip_us.saturating_add(1), Ordering::Relaxed);
     }
 }

@@ -35,7 +35,7 @@ impl<'a> OpenLanes<'a> {
         let Connection { stream, certificate, remote, .. } = first;
         let (control, encryptor) = stream.into_sender();
         let mut data = None;
-        if remote.has_two_lanes {
+        if remote.has_protocol_0_6 {
             // A name would need another lookup, and could lead to another machine.
             let address = control.peer_addr()?.to_string();
             let handshake = Handshake { purpose: Purpose::DataLane, ..cluster.handshake() };

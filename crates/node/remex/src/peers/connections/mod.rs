@@ -100,8 +100,7 @@ fn send_vitals(cluster: &Cluster) {
         if peer.info().reads_reports {
             frame::append(&mut out, |out| report.encode(out));
         }
-        // The second lane and this report came with the same release.
-        if peer.has_two_lanes() {
+        if peer.has_protocol_0_6() {
             frame::append(&mut out, |out| placement.encode(out));
         }
         cluster.send_with_clock(peer, out);

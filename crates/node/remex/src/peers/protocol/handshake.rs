@@ -47,7 +47,7 @@ const FRONT_END: u32 = 4;
 
 /// The extension without data by which a node announces that it accepts [`Purpose::DataLane`], and all messages of
 /// release 0.6. The number 8 stays reserved, because development builds with fewer messages use it.
-const HAS_TWO_LANES: u32 = 10;
+const HAS_PROTOCOL_0_6: u32 = 10;
 
 /// The extension whose data is [`Handshake::expected_name`].
 const EXPECTED_NAME: u32 = 6;
@@ -107,7 +107,7 @@ pub(crate) struct Handshake {
     /// Whether the node responds to [`super::request::PeerRequest::Report`]. Other nodes would log the request as an error.
     pub(crate) is_observable: bool,
     /// Whether the node accepts [`Purpose::DataLane`], and knows the messages that came with it.
-    pub(crate) has_two_lanes: bool,
+    pub(crate) has_protocol_0_6: bool,
     /// The command line of the node, whose options the hints for this node must name.
     pub(crate) front_end: FrontEnd,
     /// The name of the member that the connecting node expects at this address. Releases up to 0.5 do not send it.
@@ -142,7 +142,7 @@ impl Handshake {
             is_observable: true,
             expected_name: None,
             exemptions: Exemptions::default(),
-            has_two_lanes: true,
+            has_protocol_0_6: true,
             front_end: FrontEnd::of_process(),
         }
     }
@@ -189,7 +189,7 @@ impl Handshake {
             let all = [
                 self.reads_reports.then_some((READS_REPORTS, "")),
                 self.is_observable.then_some((IS_OBSERVABLE, "")),
-                self.has_two_lanes.then_some((HAS_TWO_LANES, "")),
+                self.has_protocol_0_6.then_some((HAS_PROTOCOL_0_6, "")),
                 self.program_commit.as_deref().map(|commit| (PROGRAM_COMMIT, commit)),
                 (self.front_end != FrontEnd::Serve).then_some((FRONT_END, self.front_end.name())),
                 self.expected_name.as_deref().map(|name| (EXPECTED_NAME, name)),
@@ -237,7 +237,7 @@ impl Handshake {
             is_observable: false,
             expected_name: None,
             exemptions: Exemptions::default(),
-            has_two_lanes: false,
+            has_protocol_0_6: false,
             front_end: FrontEnd::Serve,
         };
         if format == Format::Extensible {
@@ -246,7 +246,7 @@ impl Handshake {
                 let kind = decoder.u32("kind of extension")?;
                 handshake.reads_reports |= kind == READS_REPORTS;
                 handshake.is_observable |= kind == IS_OBSERVABLE;
-                handshake.has_two_lanes |= kind == HAS_TWO_LANES;
+                handshake.has_protocol_0_6 |= kind == HAS_PROTOCOL_0_6;
                 if kind == PROGRAM_COMMIT {
                     handshake.program_commit = Some(decoder.text("commit")?);
                 } else if kind == EXPECTED_NAME {
@@ -355,7 +355,7 @@ mod tests {
             is_observable: false,
             expected_name: None,
             exemptions: Exemptions::default(),
-            has_two_lanes: false,
+            has_protocol_0_6: false,
             front_end: FrontEnd::Serve,
         }
     }

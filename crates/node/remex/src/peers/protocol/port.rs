@@ -89,7 +89,7 @@ mod tests {
             is_observable: true,
             expected_name: None,
             exemptions: remex_tls::Exemptions::default(),
-            has_two_lanes: true,
+            has_protocol_0_6: true,
             front_end: remex_input::hint::FrontEnd::Serve,
         };
         let mut out = Vec::new();

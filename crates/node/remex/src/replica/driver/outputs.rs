@@ -115,7 +115,7 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
     }
 
     fn send(&mut self, to: NodeId, message: &Message) {
-        if message.needs_two_lanes() && !self.has_two_lanes(to) {
+        if message.needs_protocol_0_6() && !self.has_protocol_0_6(to) {
             return;
         }
         let frames = self.frames.entry((to, message.lane())).or_default();
@@ -245,8 +245,8 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
 }
 
 impl OutputHandler {
-    fn has_two_lanes(&self, peer: NodeId) -> bool {
-        self.cluster.peers().get(&peer).is_some_and(|peer| peer.has_two_lanes())
+    fn has_protocol_0_6(&self, peer: NodeId) -> bool {
+        self.cluster.peers().get(&peer).is_some_and(|peer| peer.has_protocol_0_6())
     }
 
     /// Writes down which entries are about to be applied to the state; the consensus already counts them as applied.

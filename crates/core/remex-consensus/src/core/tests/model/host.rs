@@ -229,11 +229,38 @@ impl Host {
     pub(super) fn fingerprint(&self) -> String {
         let mut text = String::new();
         let mut add = |fields: &[&dyn Debug]| write!(text, "{fields:?}").unwrap();
-        let core = &self.core;
-        add(&[&core.config.run_id, &self.write_count, &self.read_count, &self.has_long_turn]);
-        add(&[&core.now, &core.leadership, &core.applied, &core.active_peers]);
-        add(&[&core.announcements, &core.last_announcement, &core.reads]);
-        add(&[&core.proposals, &core.received_forwards]);
+        // This pattern names all fields, so that a new one needs a decision here.
+        let core @ Core {
+            config,
+            now,
+            leadership,
+            applied,
+            active_peers,
+            announcements,
+            last_announcement,
+            reads,
+            proposals,
+            received_forwards,
+            raft: _,
+            pending_leave: _,
+            held: _,
+            slowness: _,
+            timeout: _,
+            membership: _,
+            short_timeout_until: _,
+            peers: _,
+            recent_ends: _,
+            apply_queue: _,
+            known_to_leader: _,
+            unsynced_vote: _,
+            written_hard_state: _,
+            latest_hard_state: _,
+            time: _,
+            fetches: _,
+        } = &self.core;
+        add(&[&config.run_id, &self.write_count, &self.read_count, &self.has_long_turn]);
+        add(&[now, leadership, applied, active_peers]);
+        add(&[announcements, last_announcement, reads, proposals, received_forwards]);
         add(&[&core.pending_leave.entries, &core.pending_leave.initial_commit]);
         add(&[&self.disk.hard_state, &self.disk.entries, &self.ever_applied]);
         for write in &self.unsynced {
@@ -268,7 +295,7 @@ impl Host {
 
 fn start_core(config: Config, disk: &Disk) -> Core {
     let mut core = Core::new(config, disk.start()).unwrap();
-    core.update_peers(|_| PeerFacts { has_two_lanes: true, ..PeerFacts::default() });
+    core.update_peers(|_| PeerFacts { has_protocol_0_6: true, ..PeerFacts::default() });
     // No rule may rely on a clock, so a node votes even if it has just heard from its leader.
     core.raft.raft.check_quorum = false;
     core

@@ -81,3 +81,9 @@ fn shortcut_during_a_change_loses_an_entry() {
     let violation = find(CoreBug::ShortcutDuringChange, &scenarios::FIVE_TO_THREE);
     assert!(matches!(violation, Violation::LostEntry { .. }));
 }
+
+#[test]
+fn read_that_relies_on_an_old_report_is_stale() {
+    let violation = find(CoreBug::OldReportBelieved, &scenarios::SYNC_AFTER_REPORT);
+    assert!(matches!(violation, Violation::StaleRead { .. }));
+}

@@ -115,6 +115,20 @@ pub(super) const FIVE_TO_THREE: Scenario = Scenario {
     ..THREE_VOTERS
 };
 
+pub(super) const SYNC_AFTER_REPORT: Scenario = Scenario {
+    name: "a follower syncs after its report, and the other one confirms the next round",
+    slow_disks: &[2],
+    script: &[
+        Do(1, Put),
+        Do(1, Read),
+        Deliver { from: 1, to: 2 },
+        Deliver { from: 2, to: 1 },
+        LoseMessages,
+    ],
+    budget: &[at(1, Read)],
+    ..THREE_VOTERS
+};
+
 pub(super) const SMALL: &[Scenario] = &[
     READS_AT_LEADER,
     READ_AT_FOLLOWER,
@@ -129,19 +143,7 @@ pub(super) const SMALL: &[Scenario] = &[
         budget: &[at(1, Read), at(1, Read), at(2, Crash)],
         ..THREE_VOTERS
     },
-    Scenario {
-        name: "a follower syncs after its report, and the other one confirms the next round",
-        slow_disks: &[2],
-        script: &[
-            Do(1, Put),
-            Do(1, Read),
-            Deliver { from: 1, to: 2 },
-            Deliver { from: 2, to: 1 },
-            LoseMessages,
-        ],
-        budget: &[at(1, Read)],
-        ..THREE_VOTERS
-    },
+    SYNC_AFTER_REPORT,
     Scenario {
         name: "a follower syncs more than the leader has announced",
         slow_disks: &[1, 2],

@@ -78,7 +78,7 @@ fn handshake(id: u64) -> Handshake {
         is_observable: true,
         expected_name: None,
         exemptions: remex_tls::Exemptions::default(),
-        has_two_lanes: true,
+        has_protocol_0_6: true,
         front_end: remex_input::hint::FrontEnd::Serve,
     }
 }
@@ -338,9 +338,9 @@ fn vitals_contain_run_ids_and_timestamps() {
     let told = cluster.vitals_for(&peer);
     assert_eq!(told.run_ids, [(NodeId(2), 5)]);
     assert!(told.leads && told.stamp.echo_us == 77 && told.stamp.sent_us > 0);
-    assert_eq!(peer.round_trip_us(), None);
+    assert_eq!(peer.last_round_trip_us(), None);
     let mut vitals = Vitals::default();
     vitals.stamp.echo_us = told.stamp.sent_us;
     cluster.receive_vitals(&peer, vitals);
-    assert!(peer.round_trip_us().is_some());
+    assert!(peer.last_round_trip_us().is_some());
 }

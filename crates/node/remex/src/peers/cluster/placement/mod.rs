@@ -120,8 +120,8 @@ impl Cluster {
 
     /// Returns what the consensus needs to know about a member. One that would soon hand over again gets no merits.
     pub(crate) fn peer_facts(&self, id: NodeId) -> PeerFacts {
-        let has_two_lanes = self.peers().get(&id).is_some_and(|peer| peer.has_two_lanes());
-        let mut facts = PeerFacts { has_two_lanes, ..PeerFacts::default() };
+        let has_protocol_0_6 = self.peers().get(&id).is_some_and(|peer| peer.has_protocol_0_6());
+        let mut facts = PeerFacts { has_protocol_0_6, ..PeerFacts::default() };
         if self.is_healthy(id)
             && let Some(round_trip) = self.round_trips(id).to_majority
         {

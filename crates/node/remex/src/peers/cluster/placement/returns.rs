@@ -4,6 +4,7 @@
 //! 2. Any other leader hands over once a preferred voter has been healthy for its *wait*, and the last election and the last
 //!    attempt are as long ago.
 //! 3. Each attempt doubles the wait of that voter in advance, so it does not matter how the attempt or the leadership ends.
+//!    Only the first move to a newly named voter is free.
 //! 4. The waits are reset when a preferred leader has stayed in office for [`STABLE`], or the setting drops the voter.
 //!
 //! Only the leader changes a wait, and all members pass it on, so it outlasts elections and restarts of single nodes.

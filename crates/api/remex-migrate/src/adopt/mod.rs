@@ -57,15 +57,13 @@ pub use self::rehearse::Rehearsal;
 pub use self::swap::{PeerPorts, Swap};
 use crate::Failure;
 use crate::conversion::failed;
+use crate::import::directory::{DATABASE, LOG};
 use crate::import::{DataSummary, EtcdMember, EtcdSnapshot};
 
 const LOG_TARGET: &str = "remex::server::adopt";
 
 /// The folder of Remex in the data directory of etcd, and in its `--wal-dir`.
 pub const FOLDER: &str = "remex";
-
-pub(crate) const DATABASE: &str = "member/snap/db";
-pub(crate) const LOG: &str = "member/wal";
 
 /// The remedy for missing files of etcd.
 const SAME_DIRECTORIES: &str =

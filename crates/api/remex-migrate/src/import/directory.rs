@@ -8,7 +8,9 @@ use remex_input::lookup;
 
 use super::{EtcdMember, EtcdSnapshot};
 use crate::Failure;
-use crate::adopt::{DATABASE, LOG};
+
+pub(crate) const DATABASE: &str = "member/snap/db";
+pub(crate) const LOG: &str = "member/wal";
 
 /// Reads a database together with its log. Returns `None` for a file that is not in a directory of etcd with a log.
 ///

@@ -12,7 +12,7 @@
 
 pub(crate) mod accounts;
 pub(crate) mod bolt;
-mod directory;
+pub(crate) mod directory;
 mod follower;
 mod kept;
 mod link;

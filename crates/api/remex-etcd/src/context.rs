@@ -146,7 +146,11 @@ impl Context {
     ) -> Result<(), Status> {
         let admin = self.admin();
         if admin.maintenance().has_alarm(AlarmKind::NoSpace) {
-            return Err(Status::NO_SPACE);
+            // The operator may just have disarmed it through another member.
+            Box::pin(self.catch_up(Consistency::Linearizable)).await?;
+            if admin.maintenance().has_alarm(AlarmKind::NoSpace) {
+                return Err(Status::NO_SPACE);
+            }
         }
         if space::fits(&self.api, bytes) {
             return Ok(());

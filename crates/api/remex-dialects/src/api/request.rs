@@ -1,6 +1,7 @@
 //! Reads keys, query parameters and JSON bodies.
 
 use std::fmt;
+use std::time::Duration;
 
 use axum::body::Body;
 use axum::response::Response;
@@ -16,6 +17,9 @@ use serde::Deserialize;
 use serde::de::{Deserializer, IgnoredAny, MapAccess, Visitor};
 
 use super::response::plain_status;
+
+/// A stale read must work without a quorum, so it waits at most this long for the newest writes.
+const CATCH_UP_MAX: Duration = Duration::from_secs(1);
 
 /// Reads a body of at most `bytes_max` bytes that is text, and returns it as UTF-8.
 pub(crate) async fn read_body(
@@ -97,7 +101,15 @@ pub(crate) async fn get(
     key: Key,
     consistency: Consistency,
 ) -> Result<GetResponse, Error> {
-    call.get(Get { key, options: ReadOptions::default() }, consistency).await
+    let get = Get { key, options: ReadOptions::default() };
+    // In the imitated systems, the leader applies each write first, so their users read there to get the newest value.
+    if consistency == Consistency::Stale && call.service().may_lag_as_leader() {
+        let attempt = call.restarted_with(CATCH_UP_MAX);
+        if let Ok(found) = attempt.get(get.clone(), Consistency::Linearizable).await {
+            return Ok(found);
+        }
+    }
+    call.get(get, consistency).await
 }
 
 /// Deletes a key. Returns an empty response.

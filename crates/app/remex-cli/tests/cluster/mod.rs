@@ -42,6 +42,7 @@ mod kube_log;
 mod kube_objects;
 mod kube_undo;
 mod lasting_history;
+mod leader_behind;
 mod leases;
 mod load;
 mod local_console;

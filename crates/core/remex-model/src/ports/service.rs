@@ -217,6 +217,12 @@ pub trait Service: fmt::Debug + Send + Sync + 'static {
     /// Returns the limits of this node. An API uses them to bound the request body that it reads.
     fn limits(&self) -> Arc<Limits>;
 
+    /// Returns whether this node leads, but may not have applied a write that a follower has acknowledged.
+    #[doc(hidden)]
+    fn may_lag_as_leader(&self) -> bool {
+        false
+    }
+
     /// Returns the time that a write would get now. The default is for a store that writes the times of its wall clock.
     fn log_time(&self) -> LogTime {
         let now = UNIX_EPOCH.elapsed().unwrap_or_default();

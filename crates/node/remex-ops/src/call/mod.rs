@@ -118,7 +118,8 @@ impl Call {
     }
 
     /// Returns the call like [`Call::restarted`], but with another timeout.
-    pub(crate) fn restarted_with(&self, timeout: Duration) -> Self {
+    #[must_use]
+    pub fn restarted_with(&self, timeout: Duration) -> Self {
         Self { deadline: Deadline::per_call(timeout), ..self.clone() }
     }
 

@@ -289,6 +289,18 @@ impl RequestHandler {
         Ok(confirmed.unwrap_or(replica))
     }
 
+    /// Lets a stale read find a revision that another member has just acknowledged. Even the leader may not have it yet.
+    pub(crate) async fn catch_up_to(&self, context: &Context<'_>, revision: Option<Revision>) {
+        let (Consistency::Stale, Some(revision)) = (context.consistency, revision) else { return };
+        let Some(replica) = self.ready_replica() else { return };
+        if revision <= replica.cluster.status.revision() || replica.cluster.leader().is_none() {
+            return;
+        }
+        // After a failure, the read needs time to report that the revision is in the future.
+        let deadline = Instant::now() + remaining_time(context).unwrap_or_default() / 2;
+        drop(Box::pin(self.wait_linearizable(&Context { deadline, ..*context })).await);
+    }
+
     /// Waits until a read with this consistency and minimum revision is possible.
     pub(crate) async fn wait_readable(
         &self,

@@ -29,6 +29,7 @@ impl RequestHandler {
     ) -> Result<Box<dyn Scanner>, Error> {
         self.check_open()?;
         self.admit(context, Need::Range(Verb::Read, &scan.range)).await?;
+        self.catch_up_to(context, scan.at).await;
         let replica = self.wait_readable(context, None).await?;
         let late = || {
             Error::new(ErrorCode::Overloaded, "this node is busy with other reads of large ranges")

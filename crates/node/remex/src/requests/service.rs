@@ -103,6 +103,7 @@ impl Service for NodeContext {
                 // A key that was stored under a higher limit stays readable.
                 requests.limits_for_stored_key(&get.key, error)?;
             }
+            requests.catch_up_to(context, get.options.at).await;
             let replica = requests.wait_readable(context, get.options.min_revision).await?;
             let read_here = || {
                 // One lock covers the second check and the read, so both see the same state.
@@ -129,6 +130,7 @@ impl Service for NodeContext {
             requests.check_open()?;
             let need = Need::Range(Verb::Read, &list.range);
             requests.admit(context, need).await?;
+            requests.catch_up_to(context, list.options.at).await;
             let replica = requests.wait_readable(context, list.options.min_revision).await?;
             let page = replica.list(context, list.clone()).await;
             // If the permission is gone, the caller gets the denial, even if the read has failed too.
@@ -280,6 +282,17 @@ impl Service for NodeContext {
             replica.authorize_read(context, Need::User)?;
             Ok(requests.visible_settings(context, &settings))
         })
+    }
+
+    fn may_lag_as_leader(&self) -> bool {
+        let Some(replica) = self.requests.ready_replica() else { return false };
+        let cluster = &replica.cluster;
+        if cluster.leader() != Some(cluster.local_member.id) || cluster.peers().is_empty() {
+            return false;
+        }
+        let last = cluster.status.read(|values| values.last);
+        // The state is locked while entries are applied.
+        !replica.state.try_read().is_ok_and(|state| state.applied() >= last)
     }
 
     fn log_time(&self) -> LogTime {

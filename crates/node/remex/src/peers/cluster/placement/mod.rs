@@ -118,6 +118,15 @@ impl Cluster {
         self.obstacle(id).is_none() && !self.is_stopping(id)
     }
 
+    /// Returns whether a voter has contact with all voters that the leader has. Otherwise, a handover would cut one off.
+    fn reaches_as_far_as_leader(&self, id: NodeId) -> bool {
+        let Some(leader) = self.leader() else { return true };
+        let hears = |from, to| self.measured_by(from, to).is_some();
+        let membership = self.membership();
+        let mut others = membership.voters().filter(|other| *other != id && hears(leader, *other));
+        others.all(|other| hears(id, other) && hears(other, id))
+    }
+
     /// Returns what the consensus needs to know about a member. One that would soon hand over again gets no merits.
     pub(crate) fn peer_facts(&self, id: NodeId) -> PeerFacts {
         let has_protocol_0_6 = self.peers().get(&id).is_some_and(|peer| peer.has_protocol_0_6());
@@ -126,7 +135,8 @@ impl Cluster {
             && let Some(round_trip) = self.round_trips(id).to_majority
         {
             facts.majority_round_trip_us = Some(micros(round_trip));
-            facts.is_preferred = lock(&self.returns).is_preferred(id, Instant::now());
+            let is_preferred = lock(&self.returns).is_preferred(id, Instant::now());
+            facts.is_preferred = is_preferred && self.reaches_as_far_as_leader(id);
         }
         facts
     }
@@ -158,11 +168,13 @@ impl Cluster {
                 true => Some(self.run_id),
                 false => self.peers().get(&id).and_then(|peer| peer.run_id()),
             };
-            let could_lead = self.is_healthy(id) && self.round_trips(id).to_majority.is_some();
+            let could_lead = self.is_healthy(id)
+                && self.round_trips(id).to_majority.is_some()
+                && self.reaches_as_far_as_leader(id);
             let observed = Observed {
                 is_named: named.contains(&id),
                 leads: self.leader() == Some(id),
-                healthy_run: run_id.filter(|_| could_lead),
+                healthy_run: if could_lead { run_id } else { None },
             };
             voters.insert(id, observed);
         }

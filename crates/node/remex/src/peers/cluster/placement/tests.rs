@@ -55,14 +55,24 @@ fn successor_is_near_to_a_majority_and_not_only_to_the_leader() {
 }
 
 #[test]
-fn preferred_voter_gets_the_leadership_unless_it_stops_or_is_full() {
-    for (is_stopping, full, successor) in
-        [(false, false, FAR), (true, false, NEAR), (false, true, NEAR)]
-    {
+fn preferred_voter_gets_the_leadership_unless_it_stops_is_full_or_would_cut_off_a_voter() {
+    for (is_stopping, full, is_cut, successor) in [
+        (false, false, false, FAR),
+        (true, false, false, NEAR),
+        (false, true, false, NEAR),
+        (false, false, true, NEAR),
+    ] {
         let (cluster, start) = (leader(), Instant::now());
+        let round_trips = [(NEAR, Duration::from_millis(40))].into();
+        let report = PlacementReport { round_trips, ..PlacementReport::default() };
+        receive(&cluster, FAR, &report);
+        if !is_cut {
+            let round_trips = [(FAR, Duration::from_millis(40))].into();
+            receive(&cluster, NEAR, &PlacementReport { round_trips, ..PlacementReport::default() });
+        }
         let setting = PreferredLeaders::from_stored(b"gone,n3");
         cluster.observe_voters(&setting, start);
-        receive(&cluster, FAR, &PlacementReport { is_stopping, ..cluster.placement_report() });
+        receive(&cluster, FAR, &PlacementReport { is_stopping, ..report });
         let disk = DiskUsage { full, ..DiskUsage::default() };
         cluster.receive_vitals(&cluster.peers()[&FAR], Vitals { disk, ..Vitals::default() });
         let later = start + Duration::from_secs(10);

@@ -31,6 +31,10 @@ const EVENTS_PER_SECOND_MAX: f64 = 5000.0;
 /// Unless a count needs the index, each pause is this many times as long as the step before it.
 const PAUSE_FACTOR: u32 = 3;
 
+/// Replaces [`PAUSE_FACTOR`] while overwrites exceed [`EVENTS_PER_SECOND_MAX`]. After a bulk load, the postponed scans would
+/// otherwise take a quarter of a core from them.
+const BUSY_PAUSE_FACTOR: u32 = 30;
+
 #[derive(Debug)]
 pub(crate) struct Indexer {
     state: SharedState<LsmEngine>,
@@ -39,17 +43,22 @@ pub(crate) struct Indexer {
     events_before_round: u64,
     /// The rate of creations and deletions in the previous round.
     events_per_second: f64,
+    revision_before_round: Revision,
+    revisions_per_second: f64,
 }
 
 impl Indexer {
     pub(crate) fn new(state: SharedState<LsmEngine>) -> Self {
         let events_before_round = read(&state).count_index_load().events;
+        let revision_before_round = read(&state).revision();
         Self {
             state,
             ages: RevisionAges::default(),
             round_start: Instant::now(),
             events_before_round,
             events_per_second: 0.0,
+            revision_before_round,
+            revisions_per_second: 0.0,
         }
     }
 
@@ -65,6 +74,9 @@ impl Indexer {
         }
         match extend_count_index(|| read(&self.state)) {
             Ok(true) if load.is_awaited => Duration::ZERO,
+            Ok(true) if self.revisions_per_second > EVENTS_PER_SECOND_MAX => {
+                ROUND.min(now.elapsed() * BUSY_PAUSE_FACTOR)
+            }
             Ok(true) => ROUND.min(now.elapsed() * PAUSE_FACTOR),
             Ok(false) if self.events_per_second > 0.0 => ROUND,
             Ok(false) => IDLE_PAUSE,
@@ -82,6 +94,9 @@ impl Indexer {
         self.events_before_round = events;
         self.round_start = now;
         let state = read(&self.state);
+        let revisions = state.revision().get().saturating_sub(self.revision_before_round.get());
+        self.revisions_per_second = revisions as f64 / seconds;
+        self.revision_before_round = state.revision();
         state.trim_count_index(self.ages.advance(now, state.revision()));
     }
 }

@@ -1,6 +1,6 @@
 //! Latency when the members are apart, as in three zones or regions.
 //!
-//! Each member advertises a [proxy](crate::proxy) to the others. Clients have no delay, like an API server beside its member.
+//! Each member advertises a [proxy] to the others. Clients have no delay, like an API server beside its member.
 
 pub(crate) mod chart;
 mod loads;

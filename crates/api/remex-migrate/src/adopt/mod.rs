@@ -57,7 +57,7 @@ pub use self::rehearse::Rehearsal;
 pub use self::swap::{PeerPorts, Swap};
 use crate::Failure;
 use crate::conversion::failed;
-use crate::import::directory::{DATABASE, LOG};
+use crate::import::directory::{DATABASE, GUARD, LOG};
 use crate::import::{DataSummary, EtcdMember, EtcdSnapshot};
 
 const LOG_TARGET: &str = "remex::server::adopt";
@@ -184,7 +184,7 @@ impl Adoption {
     /// itself does that only for the folder `remex`.
     fn close_to_others(&self) -> Result<(), Inaccessible> {
         let names = lookup::list_contents(&self.data_dir)?;
-        let own_names = ["member", FOLDER, outdated::GUARD];
+        let own_names = ["member", FOLDER, GUARD];
         let is_shared = names.iter().any(|name| own_names.iter().all(|own| name != own));
         // Other programs must still reach their files in a shared directory.
         let folder = if is_shared { self.data_dir.join("member") } else { self.data_dir.clone() };
@@ -223,12 +223,12 @@ impl Adoption {
 
     /// Checks that the folder of Remex will be on the volume of etcd's files. Beside it, a container keeps nothing.
     fn check_volume(&self) -> Result<(), Failure> {
-        let member = self.data_dir.join("member");
-        self.check_readable(&member)?;
-        if mount::is_same(&self.data_dir, &member).map_err(|error| self.unreadable(error))? {
+        let of_database = self.data_dir.join("member/snap");
+        self.check_readable(&of_database)?;
+        if mount::is_same(&self.data_dir, &of_database).map_err(|error| self.unreadable(error))? {
             return Ok(());
         }
-        let cause = "the folder member is on a volume of its own, but Remex would write beside it";
+        let cause = "member/snap is on another volume than the one to which Remex would write";
         Err(self.refuse(cause).remedy(
             "keep the files in a folder member on that volume, and use its parent there as --data-dir",
         ))
@@ -295,8 +295,7 @@ impl Adoption {
 
     /// Reads the keys of a member, and describes it for the agreement with the others.
     fn examine(&self, member: EtcdMember) -> Result<Found, Failure> {
-        let is_listed = member.members.iter().any(|(listed, _)| listed.id == member.id);
-        if !is_listed {
+        if member.is_removed() {
             return Err(self
                 .refuse("this member was removed, or has not finished joining")
                 .remedy(format!(

@@ -25,7 +25,7 @@ use remex_input::private_file;
 use remex_input::shell;
 use remex_model::Term;
 
-use super::{Adoption, DATABASE, FOLDER, SAME_DIRECTORIES};
+use super::{Adoption, DATABASE, FOLDER, GUARD, SAME_DIRECTORIES};
 use crate::Failure;
 
 const LOG_TARGET: &str = "remex::server::adopt::outdated";
@@ -35,9 +35,6 @@ const COMPARED_TIME: &str = "remex/adopted-time";
 
 /// Identifies etcd's database and the file `adopted` at the last comparison, in one line each.
 const COMPARED_FILES: &str = "remex/adopted-files";
-
-/// etcd refuses a directory that has both this name and `member`.
-pub(super) const GUARD: &str = "proxy";
 
 /// The fingerprint of the outdated files follows this text.
 const GUARD_TEXT: &str = "Remex has adopted this directory, and keeps its data in the folder remex.

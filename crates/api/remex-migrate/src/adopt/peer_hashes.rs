@@ -4,7 +4,7 @@
 //! the keys and their history, but no leases or accounts. It is comparable only between members with the same compaction.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{SocketAddr, UdpSocket};
 use std::time::Duration;
 
 use remex::Config;
@@ -191,8 +191,19 @@ impl Peers<'_> {
 }
 
 fn leads_to(target: SocketAddr, listen: SocketAddr) -> bool {
-    let is_local = target.ip().is_loopback() || target.ip().is_unspecified();
-    target == listen || (is_local && listen.ip().is_unspecified() && target.port() == listen.port())
+    let takes_port = listen.ip().is_unspecified() && target.port() == listen.port();
+    target == listen || (takes_port && is_local(target))
+}
+
+/// Every machine of a cluster can have the same address, such as that of Docker's bridge.
+fn is_local(target: SocketAddr) -> bool {
+    if target.ip().is_loopback() || target.ip().is_unspecified() {
+        return true;
+    }
+    let any = if target.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" };
+    // This sends nothing. It only lets the system choose the source, which equals a target on this machine.
+    let Ok(socket) = UdpSocket::bind(any) else { return false };
+    socket.connect(target).is_ok() && socket.local_addr().is_ok_and(|own| own.ip() == target.ip())
 }
 
 #[cfg(test)]
@@ -205,7 +216,7 @@ mod tests {
             ("127.0.0.1:2380", "0.0.0.0:2380", true),
             ("127.0.0.1:2381", "0.0.0.0:2380", false),
             ("127.0.0.1:2380", "127.0.0.2:2380", false),
-            ("10.0.0.1:2380", "0.0.0.0:2380", false),
+            ("203.0.113.1:2380", "0.0.0.0:2380", false),
         ] {
             assert_eq!(leads_to(target.parse().unwrap(), listen.parse().unwrap()), expected);
         }

@@ -233,7 +233,7 @@ impl Run<'_> {
         adoption.check_current(&origin)?;
         // Unlike the swap, a rehearsal needs the data on every member, because any of them may have the newest log later.
         let etcd = state?;
-        let mut lines = describe_members(&origin, self.node.peer_listen.port());
+        let mut lines = describe_members(&origin, self.node.peer_listen);
         if let Some(loss) = loss {
             lines.push(loss.to_owned());
         }
@@ -426,13 +426,13 @@ fn describe_result(conversion: &Conversion, etcd: &EtcdSnapshot) -> String {
 }
 
 /// Describes this member, and the voters for which the swap will wait.
-fn describe_members(origin: &Origin, peer_port: u16) -> Vec<String> {
+fn describe_members(origin: &Origin, peer_listen: SocketAddr) -> Vec<String> {
     let Origin { id, cluster, members, .. } = origin;
     let mut lines = vec![format!("this node will be the member {id} of the cluster {cluster}")];
     for (member, role) in members {
-        if member.id == *id && !member.peer_address.ends_with(&format!(":{peer_port}")) {
+        if member.id == *id && !can_lead_to(&member.peer_address, peer_listen) {
             lines.push(format!(
-                "warning: the others will connect to {}, but --listen-peer-urls begins with the port {peer_port}; \
+                "warning: the others will connect to {}, but --listen-peer-urls begins with {peer_listen}; \
                  the swap waits until that address leads here",
                 member.peer_address
             ));
@@ -451,4 +451,14 @@ fn describe_members(origin: &Origin, peer_port: u16) -> Vec<String> {
         });
     }
     lines
+}
+
+/// Returns whether a connection to an advertised address can reach a listener without a proxy.
+fn can_lead_to(address: &str, listen: SocketAddr) -> bool {
+    let is_loopback = match address.parse::<SocketAddr>() {
+        Ok(target) => target.ip().is_loopback(),
+        Err(_) => address.starts_with("localhost:"),
+    };
+    let has_port = address.ends_with(&format!(":{}", listen.port()));
+    has_port && (is_loopback || !listen.ip().is_loopback())
 }

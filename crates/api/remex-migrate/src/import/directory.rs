@@ -12,6 +12,9 @@ use crate::Failure;
 pub(crate) const DATABASE: &str = "member/snap/db";
 pub(crate) const LOG: &str = "member/wal";
 
+/// An adoption adds this file, because etcd refuses a directory that has both this name and `member`.
+pub(crate) const GUARD: &str = "proxy";
+
 /// Reads a database together with its log. Returns `None` for a file that is not in a directory of etcd with a log.
 ///
 /// # Errors
@@ -27,7 +30,7 @@ pub fn read_with_log(database: &Path) -> Result<Option<EtcdSnapshot>, Failure> {
     };
     let Some(path) = path.ok().filter(|path| path.ends_with(DATABASE)) else { return Ok(None) };
     let Some(data_dir) = path.ancestors().nth(3) else { return Ok(None) };
-    if Contents::of(data_dir)? == Contents::Adopted {
+    if Contents::of(data_dir)? == Contents::Adopted || lookup::is_file(&data_dir.join(GUARD))? {
         return Err(refuse(&"it lacks all writes since Remex adopted it"));
     }
     let file = File::open(&path).map_err(|error| refuse(&error))?;
@@ -40,5 +43,12 @@ pub fn read_with_log(database: &Path) -> Result<Option<EtcdSnapshot>, Failure> {
         return Ok(None);
     }
     let member = EtcdMember::read(&path, &log_dir).map_err(|error| refuse(&error))?;
-    member.read_state().map(Some).map_err(|error| refuse(&error))
+    if member.is_removed() {
+        return Err(refuse(&"this member was removed, so it lacks all later writes"));
+    }
+    let mut snapshot = member.read_state().map_err(|error| refuse(&error))?;
+    if member.members.len() > 1 {
+        snapshot.uncompared_log_end = Some(member.last);
+    }
+    Ok(Some(snapshot))
 }

@@ -233,13 +233,17 @@ impl Importer {
 
 impl EtcdSnapshot {
     /// Returns what the operator must know about an import of this data.
-    pub fn list_warnings(&self) -> Vec<&'static str> {
+    pub fn list_warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
+        if let Some((term, index)) = self.uncompared_log_end {
+            warnings.push(format!("the log of this member ends in term {term} at index {index}; its data is outdated or wrong if another member has a higher term, or the same term and a higher index"));
+        }
         // This is no error, because a snapshot of a healthy member is the remedy for the alarm.
         if self.has_corruption_alarm {
             warnings.push(
                 "etcd has raised the alarm CORRUPT, so this data is wrong if it comes from the \
-                 member that `etcdctl alarm list` names",
+                 member that `etcdctl alarm list` names"
+                    .to_owned(),
             );
         }
         let users = self.accounts.users.iter();
@@ -247,7 +251,8 @@ impl EtcdSnapshot {
         if self.accounts.is_enabled && roots.all(|user| user.password.is_empty()) {
             warnings.push(
                 "no user of etcd with the role root has a password; without a client certificate, \
-                 get a token with `remex auth recover`",
+                 get a token with `remex auth recover`"
+                    .to_owned(),
             );
         }
         warnings

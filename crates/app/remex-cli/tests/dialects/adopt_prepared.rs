@@ -289,7 +289,7 @@ fn requests_about_accounts_without_an_effect_block_no_step() {
 fn wrong_port_or_directory_shows_before_the_swap() {
     let mut members = Members::start(1, "");
     let checked = members.rehearse(0, "--check --listen-peer-urls=http://127.0.0.1:1");
-    assert!(checked.stdout.contains("begins with the port 1;"), "{checked:?}");
+    assert!(checked.stdout.contains(":1; the swap waits"), "{checked:?}");
 
     members.kill(0);
     let busy = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -339,4 +339,17 @@ fn import_of_a_directory_has_all_writes_or_fails() {
     members.start_remex(0, "--adopt");
     members.read(0, "");
     assert!(import(&members, "adopted").stderr.contains("since Remex adopted it"));
+    members.kill(0);
+    std::fs::remove_dir_all(members.path("n0/remex")).unwrap();
+    assert!(import(&members, "guarded").stderr.contains("since Remex adopted it"));
+}
+
+#[test]
+#[ignore = "needs etcd"]
+fn import_of_one_member_of_several_names_the_end_of_its_log() {
+    let mut members = Members::start(2, "");
+    members.write(0, &["put /a 1"]);
+    members.kill(0);
+    let preview = members.sandbox.run(&["import", "n0", "--data-dir", "new", "--dry-run"]);
+    assert!(preview.stderr.contains("the log of this member ends in term"), "{preview:?}");
 }

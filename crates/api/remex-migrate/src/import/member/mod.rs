@@ -129,6 +129,10 @@ impl EtcdMember {
         })
     }
 
+    pub(crate) fn is_removed(&self) -> bool {
+        self.members.iter().all(|(listed, _)| listed.id != self.id)
+    }
+
     /// Returns whether the member may have keys of the API v2, which [`EtcdMember::read_state`] leaves out.
     pub fn has_old_keys(&self) -> io::Result<bool> {
         cluster::has_old_keys(&self.log, &self.stored_members, snapshot_folder(&self.database))

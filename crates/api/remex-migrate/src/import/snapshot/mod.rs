@@ -32,7 +32,7 @@ use std::os::unix::fs::FileExt;
 use bytes::Bytes;
 use prost::Message;
 use remex_etcd::proto::{AlarmMember, KeyValue, PrepareImportRequest, alarm_type};
-use remex_model::{Import, Key};
+use remex_model::{Import, Index, Key, Term};
 use sha2::{Digest, Sha256};
 
 use self::breaks::Breaks;
@@ -129,6 +129,8 @@ pub struct EtcdSnapshot {
     pub(super) leases: BTreeMap<i64, i64>,
     pub(super) accounts: Accounts,
     pub(super) has_corruption_alarm: bool,
+    /// The end of the log, if the data is from one member of several that were not asked.
+    pub(super) uncompared_log_end: Option<(Term, Index)>,
 }
 
 impl EtcdSnapshot {
@@ -195,6 +197,7 @@ impl EtcdSnapshot {
             leases: BTreeMap::new(),
             accounts: Accounts::default(),
             has_corruption_alarm: false,
+            uncompared_log_end: None,
         }
     }
 

@@ -97,7 +97,7 @@ impl Reads {
         if self.follower_reads.contains(&read) {
             return;
         }
-        // While no round ends, followers keep replacing their expired requests. They repeat one that they still need.
+        // While no round ends, followers keep replacing their expired requests. They retry a dropped request.
         if self.follower_reads.len() == FOLLOWER_READS_MAX {
             self.follower_reads.remove(0);
         }

@@ -17,7 +17,7 @@
 //!
 //! Rule 2 is Raft's rule for commits (§5.4.2): a majority has synced an entry in the term of that entry. Only the node that
 //! counts differs. An entry of the leader's term also proves that both logs match up to it (§5.3), which an older one does not.
-//! Any change of members comes later in the log, so by rule 1 this majority is the one that decides the entry.
+//! Any change of members comes later in the log, so by rule 1 this majority is a quorum for the entry.
 //!
 //! Rule 3 is a round of heartbeats in the opposite direction (§8). Both nodes were in this term after the read began, and a
 //! later leader needs the vote of one of them. So no later leader had committed anything when the read began.
@@ -178,7 +178,7 @@ impl Core {
             if index == self.commit() {
                 return;
             }
-            // The announced entries may be slow. A round can find a lower index, and the follower uses the one that it
+            // The announced entries may be slow. A round can find a lower index, and the follower uses whichever index it
             // reaches first. So the shortcut delays a read only if a follower falls silent after an announcement.
         }
         self.reads.add_follower_read(read);

@@ -53,7 +53,7 @@ impl Type {
     }
 }
 
-/// Compares a value that was put without `--raw` with the one that it has replaced.
+/// Compares a value that was put without `--raw` with the previous value of its key.
 pub(super) async fn warn(requester: &Requester<'_>, put: &PutResult, value: &[u8]) {
     // Scripts do not pay for the second request.
     if put.version <= 1 || requester.globals.quiet || !io::stderr().is_terminal() {

@@ -93,8 +93,8 @@ impl Staging {
         self.add_step(step, name)
     }
 
-    /// Adds a file of the ledger. A new one belongs to the owner of the directory, whom one run as root would lock out
-    /// otherwise. It has no values, unlike the other new files, which stay private to their writer.
+    /// Adds a file of the ledger. A new file gets the owner of the directory, so a run as root cannot lock that user out.
+    /// The ledger has no values, unlike the other new files, which stay private to their writer.
     pub(super) fn add_state_file(&mut self, name: &Key, content: &[u8]) -> Result<(), Error> {
         let path = self.root.join(relative(name));
         if metadata(&path)?.is_some() {

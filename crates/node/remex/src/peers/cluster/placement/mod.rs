@@ -127,7 +127,8 @@ impl Cluster {
         others.all(|other| hears(id, other) && hears(other, id))
     }
 
-    /// Returns what the consensus needs to know about a member. One that would soon hand over again gets no merits.
+    /// Returns what the consensus needs to know about a member. A member that would soon hand over again
+    /// gets no advantage as a successor.
     pub(crate) fn peer_facts(&self, id: NodeId) -> PeerFacts {
         let has_protocol_0_6 = self.peers().get(&id).is_some_and(|peer| peer.has_protocol_0_6());
         let mut facts = PeerFacts { has_protocol_0_6, ..PeerFacts::default() };

@@ -45,7 +45,8 @@ mod tests {
 
     #[test]
     fn estimate_ignores_a_stall_but_follows_the_network() {
-        let (start, ms) = (Instant::now(), Duration::from_millis);
+        let start = Instant::now();
+        let ms = Duration::from_millis;
         let mut samples = RoundTripSamples::default();
         samples.record(ms(2), start);
         for waited_s in 1..20 {

@@ -62,7 +62,8 @@ fn preferred_voter_gets_the_leadership_unless_it_stops_is_full_or_would_cut_off_
         (false, true, false, NEAR),
         (false, false, true, NEAR),
     ] {
-        let (cluster, start) = (leader(), Instant::now());
+        let cluster = leader();
+        let start = Instant::now();
         let round_trips = [(NEAR, Duration::from_millis(40))].into();
         let report = PlacementReport { round_trips, ..PlacementReport::default() };
         receive(&cluster, FAR, &report);

@@ -126,6 +126,14 @@ fn damage_inside_log_stops_single_node_with_file_and_offset() {
     assert_eq!(fs::read(&segment.path).unwrap(), segment.bytes);
 }
 
+/// Gives a member tables that stay. Otherwise, a running merge or a snapshot for a lagging member can replace all of them,
+/// and their damage has no effect.
+fn settle_engine(node: &Node) {
+    // This read waits until the member has all writes.
+    get(node, "filler/0000");
+    defragment(node);
+}
+
 /// Changes one byte in the middle of every engine table of a node.
 fn damage_engine(data_directory: &Path) {
     let mut flipped = 0;
@@ -185,6 +193,7 @@ fn engine_damage_of_running_member_is_repaired_from_other_members() {
     write_filler_keys(&cluster.nodes()[0]);
     let victim = (cluster.wait_leader().unwrap() + 1) % 3;
     let id = node_id(&cluster.nodes()[victim]);
+    settle_engine(&cluster.nodes()[victim]);
     damage_engine(cluster.nodes()[victim].data_directory());
     // A read of damaged data returns an error or the correct value, never a wrong value. Recent data is cached in memory,
     // so a backup is fetched too, which reads all tables.
@@ -231,6 +240,7 @@ fn engine_damage_of_stopped_member_is_repaired_from_other_members() {
     let mut cluster = start_small(3);
     write_filler_keys(&cluster.nodes()[0]);
     let victim = (cluster.wait_leader().unwrap() + 1) % 3;
+    settle_engine(&cluster.nodes()[victim]);
     cluster.node(victim).kill().unwrap();
     damage_engine(cluster.nodes()[victim].data_directory());
     let other = (victim + 1) % 3;

@@ -41,8 +41,10 @@ impl<D: Disk> Log<D> {
         self.change(|log| {
             log.check_entries(entries)?;
             let last = log.last_index();
+            // The hard state comes first, so that a crash never leaves entries of a term that the log does not know.
             let mut lead = Vec::from_iter(hard_state.map(Record::HardState));
             if let Some(first) = entries.first().filter(|first| first.index <= last) {
+                // Overwriting the replaced entries could damage earlier entries of their group, which may be committed.
                 let index = first.index - 1;
                 let term = log.term(index).expect("`check_entries` has checked the index");
                 lead.push(Record::Truncate(Position { index, term }));
@@ -96,6 +98,7 @@ impl<D: Disk> Log<D> {
     /// After [`LogError::Io`], the log must be opened again.
     pub fn mark_synced(&mut self) -> Result<(), LogError> {
         self.change(|log| {
+            // The mark is an empty group, and stays unsynced. So an idle node writes it only once.
             let pending = log.synced < log.end || log.proven == log.synced;
             if pending || log.free_space() < BLOCK_BYTES {
                 Ok(())
@@ -132,6 +135,7 @@ impl<D: Disk> Log<D> {
             return Ok(());
         }
         let plan = self.plan(lead, entries);
+        // A full disk must be noticed before the first group is written, so that the caller can retry the whole append.
         self.reserve_spares(plan.iter().filter(|planned| planned.rotate).count())?;
         let (mut lead, mut rest) = (lead, entries);
         for planned in plan {
@@ -150,9 +154,12 @@ impl<D: Disk> Log<D> {
         Ok(())
     }
 
+    /// Divides the entries into groups. A group never spans two segments, because its checksums use the salt of its
+    /// segment.
     fn plan(&self, lead: &[Record], entries: &[LogEntry]) -> Vec<Planned> {
         let mut plan = Vec::with_capacity(1);
         let mut free = self.free_space();
+        // The header and the seal take one block each.
         let new_segment_space = self.options.segment_size() - 2 * BLOCK_BYTES;
         let mut open = Planned { entries: 0, rotate: free < BLOCK_BYTES };
         if open.rotate {
@@ -164,6 +171,7 @@ impl<D: Disk> Log<D> {
             let more = ENTRY_BYTES_MIN + entry.data.len();
             let fits = padded(bytes + more) <= free;
             let begun = bytes > GROUP_HEADER_BYTES;
+            // An entry is never split, so a group with a single entry may exceed the limit.
             if !fits || (begun && bytes + more > GROUP_BYTES_MAX) {
                 if begun {
                     free -= padded(bytes);
@@ -200,6 +208,7 @@ impl<D: Disk> Log<D> {
             offset: self.end,
             bytes: self.buffer.len(),
         };
+        // The group states how far the segment was synced. Recovery needs this to tell damage from an incomplete write.
         let group = self.buffer.finish(segment.salt, self.end, self.synced);
         let written = group.len() as u64;
         let result = segment.file.write_all_at(group, self.end);
@@ -207,6 +216,7 @@ impl<D: Disk> Log<D> {
         self.end += written;
         self.proven = self.synced;
         for record in lead {
+            // Until the sync, a crash can make the invalidated entries valid again, so their segments must stay.
             self.truncation_unsynced |= matches!(record, Record::Truncate(_) | Record::Start(_));
             self.contents.apply(record);
         }
@@ -241,6 +251,7 @@ impl<D: Disk> Log<D> {
         self.sync_active()?;
         let active = self.segments.back_mut().expect("a log has at least one segment");
         active.end = self.end;
+        // The file stays in the list until it has its new name, so that a retry on a full disk can use it.
         let spare = self.spares.last_mut().expect("append reserved a spare");
         assert!(
             spare.bytes >= self.options.segment_size(),
@@ -251,14 +262,18 @@ impl<D: Disk> Log<D> {
             sequence: active.sequence + 1,
             salt: spare.draw_salt(&mut self.salts),
             previous: Some(active.as_previous()),
+            // With these two fields, recovery can start at this segment after all earlier segments are released.
             base: self.contents.last(),
             hard_state: self.contents.hard_state,
             segment_bytes: spare.bytes,
             synced_to: BLOCK_BYTES,
         };
         spare.install(&*self.disk, &header).map_err(full_or_io)?;
+        // The name must be durable before the seal refers to it, and before any entry in the file is acknowledged.
         self.disk.sync_dir().map_err(directory_failed("sync"))?;
         let next = self.spares.pop().expect("append reserved a spare").into_segment(&header);
+        // Without the seal, a log that has lost its newest file would look complete. The seal is synced now, because
+        // later syncs reach only the new segment.
         self.write_group(&[Record::Seal(next.sequence)], &[])?;
         self.sync_active()?;
         assert_eq!(self.synced, self.end, "only the last segment can have unsynced data");

@@ -100,6 +100,8 @@ impl DiskFile for File {
     }
 
     fn sync(&self) -> io::Result<()> {
+        // The times of the file need not be durable. On macOS, where `fsync` leaves the data in the cache of the drive,
+        // the standard library uses `F_FULLFSYNC` for this call and for `sync_all`.
         self.sync_data()
     }
 

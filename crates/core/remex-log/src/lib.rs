@@ -1,8 +1,10 @@
 //! Internal to Remex: the log of a node on disk, with the Raft entries and the hard state.
 //!
+//! `docs/explanation/storage.md` shows how the log and the engine work together.
+//!
 //! # Design
 //!
-//! The log consists of *segments*, which are files of the same size. Each call of [`Log::append`]
+//! The log consists of *segments*, which are files of a fixed size. Each call of [`Log::append`]
 //! writes one *group* to the last segment, padded to 4 KiB. [`Log::sync`] makes it durable.
 //!
 //! A new segment is a file full of zeros, or the file of a deleted segment. Overwriting existing

@@ -77,6 +77,7 @@ impl<D: Disk> Log<D> {
     /// [`Log::last_index`].
     pub fn hard_state(&self) -> HardState {
         let state = self.contents.hard_state;
+        // A hard state is written before its entries, so a crash can leave a commit index beyond the end of the log.
         HardState { commit: state.commit.min(self.last_index()), ..state }
     }
 
@@ -118,6 +119,7 @@ impl<D: Disk> Log<D> {
         if self.poisoned {
             return Err(LogError::Poisoned);
         }
+        // The flag is set first, so that a panic in the operation also stops the log.
         self.poisoned = true;
         let result = operation(self);
         self.poisoned = matches!(result, Err(LogError::Io(_) | LogError::Poisoned));

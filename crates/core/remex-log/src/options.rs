@@ -70,6 +70,8 @@ impl Options {
 
     /// Returns the size of a new segment in a log whose full segments have `full_bytes` together.
     pub(crate) fn grown_size(&self, full_bytes: u64) -> u64 {
+        // A segment is filled with zeros before its first use. Growing with the log spares a small store that space and
+        // work.
         let segment_bytes = full_bytes.saturating_mul(2).min(self.grown_bytes);
         Self { segment_bytes, ..*self }.segment_size().max(self.segment_size())
     }
@@ -77,6 +79,7 @@ impl Options {
     /// Returns the maximum size of an entry. Three blocks of a segment are reserved: for its
     /// header, for the record that closes it, and for the headers of the group and the entry.
     pub fn entry_bytes_max(&self) -> u64 {
+        // A group stores its length in 32 bits, which must also cover the other records.
         (self.segment_size() - 3 * BLOCK_BYTES).min(u64::from(u32::MAX / 2))
     }
 }

@@ -41,6 +41,7 @@ impl<D: Disk> Log<D> {
             let end = group_end.min(to_exclusive);
             for entry in self.read_group(group, next, end)? {
                 bytes = bytes.saturating_add(entry.data.len());
+                // The first entry may exceed the limit, or a follower could never get past a large entry.
                 if bytes > bytes_max && !entries.is_empty() {
                     return Ok(entries);
                 }

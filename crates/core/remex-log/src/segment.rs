@@ -69,9 +69,11 @@ impl<D: Disk> Spare<D> {
     /// directory before it calls [`Spare::into_segment`]. If this sync fails, it is unknown which
     /// name the file has after a crash.
     pub(crate) fn install(&mut self, disk: &D, header: &Header) -> Result<(), IoFailure> {
+        // Even a failed write may leave this salt in the file, so the next attempt must avoid it.
         self.salt = header.salt;
         let written = self.file.write_all_at(&header.encode(), 0);
         written.map_err(failed_at("write the segment header to", &self.name, 0))?;
+        // Without this sync, a power cut could leave a segment with an old or empty header, which counts as damage.
         self.file.sync().map_err(failed("sync", &self.name))?;
         let name = segment_name(header.sequence);
         disk.rename(&self.name, &name).map_err(failed("rename a spare file to", &name))

@@ -117,6 +117,7 @@ fn fill<D: Disk>(
     let file = disk.create(name).map_err(failed("create", name))?;
     let piece_bytes = usize::try_from(bytes).map_or(FILL_BYTES, |bytes| bytes.min(FILL_BYTES));
     let zeros = vec![0; piece_bytes];
+    // The zeros are really written. In a sparse or merely allocated file, each append would still change metadata.
     let mut offset = 0;
     let mut sync_offset = next_piece();
     while offset < bytes {
@@ -153,6 +154,7 @@ impl<D: Disk> Log<D> {
 
     /// Returns whether [`Log::append`] will soon have to create a segment itself, unless a [`SpareJob`] ends first.
     pub fn needs_spare_soon(&self) -> bool {
+        // The answer comes while two fifths of the segment are free, because the job needs time to finish.
         self.spares.is_empty() && self.free_space() < self.active().bytes / 5 * 2
     }
 
@@ -175,6 +177,7 @@ impl<D: Disk> Log<D> {
     /// Whether the log has fewer spare files than configured, including those that are being
     /// created.
     pub(crate) fn wants_spare(&self) -> bool {
+        // One reference belongs to the log itself.
         let spare_jobs = Arc::strong_count(&self.spare_jobs) - 1;
         self.spares.len() + spare_jobs < self.options.spares
     }

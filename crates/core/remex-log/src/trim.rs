@@ -50,6 +50,8 @@ impl<D: Disk> TrimJob<D> {
         if !release_file(&*self.disk, &self.name, spare).map_err(full_or_io)? {
             self.trimmed.spare = None;
         }
+        // The old name must be durably gone before the file is overwritten, and before the next segment is released.
+        // Otherwise a power cut could leave a segment with wrong content, or a gap between two segments.
         self.disk.sync_dir().map_err(directory_failed("sync"))?;
         Ok(self.trimmed)
     }

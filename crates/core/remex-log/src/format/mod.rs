@@ -21,8 +21,9 @@ pub(crate) use record::{ENTRY_BYTES_MIN, LEAD_BYTES_MAX, Record, records};
 
 pub(crate) const VERSION: u32 = 1;
 
-/// Unit of all positions in a segment. It is at least as large as the page of any disk, so a write
-/// never touches a block that was synced earlier.
+/// Unit of all positions in a segment. It is a multiple of the usual sector sizes, so an append never changes a sector
+/// with synced data. With larger memory pages or file system blocks, the kernel may write earlier blocks again with the
+/// same bytes. That is safe if a power cut leaves each sector either old or new.
 pub(crate) const BLOCK_BYTES: u64 = 4096;
 
 pub(crate) const BLOCK: usize = 4096;

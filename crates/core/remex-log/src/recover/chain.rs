@@ -43,6 +43,7 @@ pub(super) fn find<D: Disk>(disk: &D, options: &Options) -> Result<Found<D::File
     for sequence in sequences {
         segments.insert(sequence, read_header(disk, sequence, options)?);
     }
+    // The chain is followed backward, because only the newest segment knows which older files a recovery has replaced.
     let chain = match segments.pop_last() {
         None => None,
         Some((_, last)) => Some(link(last, segments)?),

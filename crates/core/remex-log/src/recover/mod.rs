@@ -184,6 +184,8 @@ impl<D: Disk> Opener<D> {
         };
         let mut obsolete = superseded;
         let (mut end, mut closed) = (ending.end, false);
+        // Only a segment without any append continues as it is. Otherwise the log moves to a segment with a new salt,
+        // so that a leftover group after the end can never become valid between new groups.
         if ending.clean {
             segments.push_back(last.segment);
         } else if let Some((copied, spare)) =
@@ -201,6 +203,8 @@ impl<D: Disk> Opener<D> {
             }
             segments.push_back(segment);
         } else {
+            // The disk has no space for a copy. The log becomes durable where it is, and appends wait for a new
+            // segment.
             let tail = ending.proven..ending.end;
             recovered.rewritten_bytes = tail.end - tail.start;
             let disk_error = |failure| self.disk_error(failure, last.segment.bytes);
@@ -208,9 +212,11 @@ impl<D: Disk> Opener<D> {
             closed = true;
             segments.push_back(last.segment);
         }
+        // These files had to stay until now, because the copy may need one of them on a full disk.
         spares.remove_others()?;
         let mut log = self.log(contents, segments, spares.into_parts(), end);
         log.closed = closed;
+        // The old segments are released last, when their copy is durable.
         for segment in obsolete {
             log.recycle(segment)?;
         }
@@ -262,6 +268,7 @@ impl<D: Disk> Opener<D> {
         };
         let bytes = spare.bytes;
         let disk_error = |failure| self.disk_error(failure, bytes);
+        // The groups are written before the file gets its name, because its header states that they are synced.
         rewrite::copy_groups(&last.segment, copied.clone(), &spare, salt, disk_error)?;
         let header = Header {
             owner: self.options.owner,

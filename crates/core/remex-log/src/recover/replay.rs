@@ -12,7 +12,8 @@ use crate::format::{BLOCK_BYTES, Frame, GROUP_HEADER_BYTES, GroupHeader, Record,
 use crate::segment::{Segment, segment_name};
 use crate::{Corruption, DiskFile, HardState, OpenError, Position};
 
-/// Number of bytes in one read.
+/// Number of bytes in one read. A group can be as small as one block, so reading groups one by one would need many more
+/// system calls.
 const WINDOW_BYTES: usize = 1024 * 1024;
 
 /// Where the last segment ends, and how much of it is durable.
@@ -61,6 +62,7 @@ pub(super) fn replay<F: DiskFile>(
         }
     }
     let ending = replay_last(&chain.last, &mut contents)?;
+    // No later group proves that the last group was synced, but the caller may know it from another file.
     if contents.last().index < synced_index
         && let Some(TruncatedTail { file, offset, reason }) = ending.truncated_tail
     {
@@ -115,6 +117,7 @@ fn replay_last<F: DiskFile>(
     let mut boundaries = VecDeque::new();
     let (has_tag, reason) = loop {
         boundaries.push_back((offset, Boundary::of(contents)));
+        // `proven` never decreases, so earlier boundaries are no longer needed.
         while boundaries.get(1).is_some_and(|(boundary, _)| *boundary <= proven) {
             boundaries.pop_front();
         }
@@ -131,12 +134,15 @@ fn replay_last<F: DiskFile>(
         proven = proven.max(header.synced_to);
         let seal = apply_group(&header, payload, segment.sequence, offset, contents)
             .map_err(|reason| reader.corrupt(offset, reason))?;
+        // A seal is written only after the next segment is durable, so no crash explains the missing file.
         if let Some(next) = seal {
             let reason = format!("the last record of {} refers to this file", segment.name);
             return Err(OpenError::Missing { file: segment_name(next), reason });
         }
         offset += header.bytes_padded();
     };
+    // A disk may store unsynced groups in any order, so a later valid group alone does not prove damage. Only its
+    // `synced_to` does.
     let following = reader.search(offset)?;
     proven = proven.max(following.synced_to);
     while boundaries.get(1).is_some_and(|(boundary, _)| *boundary <= proven) {
@@ -292,6 +298,7 @@ impl<'a, F: DiskFile> Reader<'a, F> {
             Frame::Damaged => return bad(true, "a group header has a wrong checksum"),
             Frame::Foreign => return bad(false, "no group was found"),
         };
+        // The length decides how much is read, so it is checked first.
         if header.bytes_padded() > limit.saturating_sub(offset) {
             return bad(true, "a group is longer than the rest of the segment");
         }

@@ -9,7 +9,7 @@ use crate::format::{BLOCK_BYTES, GroupBuffer};
 use crate::segment::Segment;
 use crate::{Disk, DiskFile, OpenError, Spare};
 
-/// Number of bytes in one write.
+/// Number of bytes in one write. It limits the memory, because the range can be almost a whole segment.
 const PIECE_BYTES: usize = 1024 * 1024;
 
 /// Copies groups from a segment to the start of a spare file, with checksums for their new

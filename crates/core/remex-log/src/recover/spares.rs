@@ -85,6 +85,7 @@ impl<D: Disk> Spares<D> {
         if let Some(position) = self.others.iter().position(|spare| spare.bytes >= bytes_min) {
             return Ok(self.others.swap_remove(position));
         }
+        // These files are too small, and their space may be enough for a larger file.
         self.remove_others()?;
         let mut made = self.make(self.segment_bytes.max(bytes_min));
         for bytes in [bytes_min + EXTRA_BYTES, bytes_min] {

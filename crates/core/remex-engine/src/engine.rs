@@ -137,7 +137,7 @@ pub trait Engine: fmt::Debug + Send + Sync + 'static {
 
     /// Writes rows as one atomic sorted run. `fill` passes the rows to the sink. When this function
     /// returns, the rows are durable and visible. After a crash or an error, the store contains
-    /// none of these rows. Sorted runs are written one after another, while reads and
+    /// all of these rows or none. Sorted runs are written one after another, while reads and
     /// [`Engine::maintain`] continue.
     ///
     /// # Errors

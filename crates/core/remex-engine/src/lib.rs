@@ -6,7 +6,7 @@
 //! that compaction does not rewrite them ([`RowSink::put_large`]).
 //!
 //! [`LsmEngine`] stores data on disk. [`MemoryEngine`] has the same interface and is used by tests
-//! and the simulator.
+//! and the simulator. `docs/explanation/storage.md` follows one put through the log and the engine.
 //!
 //! Invariants:
 //!

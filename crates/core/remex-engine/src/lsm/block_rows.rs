@@ -17,6 +17,7 @@ use super::version::Version;
 /// The first read of a long range has this size, because the scan may stop early. Each further read is twice as long as
 /// the used part of the previous one.
 const READ_BYTES_MIN: u64 = 8 * 1024;
+/// Limits the memory of a scan, which keeps one such buffer for each sorted run.
 pub(super) const READ_BYTES_MAX: u64 = 64 * 1024;
 
 /// A full cache takes the blocks of only one in this many reads. If scans exceed the cache, replacing its blocks costs more

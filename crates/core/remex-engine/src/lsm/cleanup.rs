@@ -65,6 +65,8 @@ impl LsmEngine {
     ) -> Result<Option<Cleanup>, EngineError> {
         let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
         let next = match cleanup.0 {
+            // The sweep comes before the merges. It frees space for their copies, and its plan measures the unneeded
+            // part of the packs.
             Stage::Planning => {
                 self.plan_sweep(Thoroughness::Cleanup)?;
                 Some(Stage::Sweeping)
@@ -100,6 +102,7 @@ impl LsmEngine {
             self.rewrite_tables()?;
             return Ok(None);
         }
+        // A merge visits only tables that newer rows overlap, so each table with expired rows gets a tombstone first.
         self.mark_tables(&[])?;
         Ok(Some(Stage::Merging { first_later: self.tree.next_table_id() }))
     }
@@ -146,6 +149,7 @@ impl LsmEngine {
     /// See [`Engine::maintain`].
     pub fn erase(&self, number: u64) -> Result<(), EngineError> {
         self.compact()?;
+        // The number is stored last, so that a restart repeats an interrupted rewrite.
         self.mark_erased(number)
     }
 

@@ -39,6 +39,7 @@ impl FailedWrites {
         {
             let mut state = self.lock();
             state.note(tree);
+            // The leftovers of an earlier failure may occupy the space that this write needs.
             state.remove(tree)?;
             if state.writers == 0 && !state.failed {
                 (state.first, state.listed) = (tree.next_table_id(), BTreeSet::new());
@@ -82,6 +83,7 @@ impl WriteState {
 
     /// Removes the unused tables of failed writes, if no write is in progress.
     fn remove(&mut self, tree: &Tree) -> Result<(), EngineError> {
+        // The tables of a running write are not listed yet either, so they would look like leftovers.
         if self.writers > 0 || !self.failed {
             return Ok(());
         }

@@ -97,7 +97,7 @@ impl KeyIndex {
     fn new(keys: &[(u64, u32)], offsets: Vec<u64>) -> Option<Self> {
         let blocks = u32::try_from(offsets.len()).ok().filter(|_| offsets.len() <= BLOCKS_MAX)?;
         let block_mask = blocks.next_power_of_two() - 1;
-        // A search ends at an empty slot, so one must remain.
+        // A search ends at an empty slot. A third of the slots stay empty, so that searches for missing keys are short.
         let slots = vec![0; keys.len() + keys.len() / 2 + 1].into();
         let mut index =
             Self { slots, block_mask, offsets: offsets.into(), starts: None, references: None };

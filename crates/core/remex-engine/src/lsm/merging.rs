@@ -53,7 +53,7 @@ impl LsmEngine {
         Scan::new(view, start, end, direction)
     }
 
-    /// The caller holds the lock `compacting`.
+    /// Merges until one more run stays within [`pending_runs_max`]. The caller holds the lock `compacting`.
     pub(super) fn make_room_for_run(&self) -> Result<(), EngineError> {
         while self.tree.new_runs() >= pending_runs_max() && self.merge_tables(0, Pace::Calm)? {}
         Ok(())
@@ -76,12 +76,14 @@ impl LsmEngine {
     /// Runs one merge if it is due. See [`Self::maintain_staggered`] for `position`.
     pub(super) fn merge_tables(&self, position: usize, pace: Pace) -> Result<bool, EngineError> {
         let usual = self.options.pending_tables_max;
+        // A merge of the new tables rewrites the first two levels that have data.
         let merged_bytes: u64 =
             self.views.current().level_bytes.iter().filter(|it| **it > 0).take(2).sum();
         let may_wait = pace == Pace::Busy
             && merged_bytes < WAITING_TABLES_MAX * self.options.table_bytes
             && self.scanned_runs.load(Ordering::Relaxed) <= merged_bytes / BYTES_PER_SCANNED_RUN;
         let tables = if may_wait { usual.saturating_mul(BUSY_FACTOR) } else { usual };
+        // All voters get the same writes. With equal limits, a majority would merge and be slow at the same time.
         let more_tables = [0, tables / 4, tables / 2][position % 3];
         // With a low limit for open files, the merge must still begin before writes have to wait for it.
         let tables_max = u8::try_from(pending_runs_max() * 3 / 4).unwrap_or(u8::MAX);
@@ -90,6 +92,7 @@ impl LsmEngine {
             table_bytes: self.options.table_bytes,
             ratio: LEVEL_RATIO,
         };
+        // Freeing space can leave an empty level below a filled one, which the library does not allow for a merge.
         self.pack_levels()?;
         let runs = self.tree.new_runs();
         let has_merged = self.compact_with(compaction)?;

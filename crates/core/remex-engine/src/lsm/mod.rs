@@ -87,10 +87,12 @@ use crate::{
 /// in one byte and would lose all of them at 256. So writes wait for compaction at this limit.
 const PENDING_RUNS_MAX: usize = 128;
 
-/// One step of compaction builds the missing indexes of at most this many tables.
+/// One step of compaction builds the missing indexes of at most this many tables. After a start all indexes are
+/// missing, and no merge can run during the step.
 const INDEXED_TABLES_MAX: usize = 64;
 
-/// One step of compaction copies large values with the size of at most this many tables.
+/// One step of compaction copies large values with the size of at most this many tables. The old files stay until the
+/// step ends, so this limits the additional disk space, and the wait of the next merge.
 const SWEPT_TABLES_MAX: u64 = 2;
 
 /// Settings for memory and disk usage.
@@ -101,7 +103,8 @@ pub struct LsmOptions {
     /// New tables are merged once this number of them exists. A higher number makes writes cheaper
     /// and reads slower.
     pub pending_tables_max: u8,
-    /// Size of the tables that compaction writes, and of value files.
+    /// Size of the tables that compaction writes, and of value files. Files are replaced whole, so larger ones need
+    /// more free space for each step, and smaller ones more syncs and open files.
     pub table_bytes: u64,
     /// See [`RowSink::is_large`]. Smaller values share blocks, so they compress better and are listed faster.
     /// Cold values from a sixteenth of this size on are stored in packs of twice this size.
@@ -135,9 +138,11 @@ pub struct LsmEngine {
     options: LsmOptions,
     hooks: Arc<Hooks>,
     failed_writes: FailedWrites,
-    /// Locked during a compaction.
+    /// Locked during a compaction or a sweep. To avoid deadlocks, locks are taken in this order: `compacting`,
+    /// `ingesting`, and the publisher of the views.
     compacting: Mutex<()>,
-    /// Locked while a sorted run is written.
+    /// Locked while a sorted run is written. Each run extends the list of value files of the previous run, so runs must
+    /// not overlap.
     ingesting: Mutex<()>,
     commit_observer: OnceLock<Box<dyn Fn(Duration) + Send + Sync>>,
 }
@@ -161,6 +166,8 @@ impl LsmEngine {
         options: LsmOptions,
         pacer: Arc<Pacer>,
     ) -> Result<Self, EngineError> {
+        // The check comes first, because the library deletes every table that its list does not name, even if the list
+        // is damaged.
         let manifest = Manifest::read(directory)?;
         if let Some(manifest) = &manifest {
             manifest.check_tables()?;
@@ -229,8 +236,11 @@ impl LsmEngine {
         let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
         self.stored_gaps_found.call_once(|| find_stored_gaps(&self.views));
         let merged = self.merge_tables(position, pace)? || pace == Pace::Calm && self.descend()?;
+        // The merge comes first, because indexes of the tables that it replaces would be wasted. The sweep then uses
+        // the indexes to find replaced rows.
         let indexed = self.views.current().build_indexes(INDEXED_TABLES_MAX);
         let swept = self.sweep(SWEPT_TABLES_MAX * self.options.table_bytes, pace)?;
+        // Head files come last, because reads work without them, and the sweep may delete their value files.
         let has_built_heads = pace == Pace::Calm && self.build_heads()?;
         Ok(merged || indexed || swept || has_built_heads)
     }
@@ -239,6 +249,7 @@ impl LsmEngine {
     fn rewrite<T>(&self, write: impl FnOnce() -> Result<T, EngineError>) -> Result<T, EngineError> {
         let _files = open_files::MergeFiles::take(self.tree.new_runs());
         let result = self.failed_writes.write(&self.tree, write);
+        // This also runs after an error, because it frees the files of ended scans, which a full disk needs.
         self.views.refresh(&self.tree);
         result
     }
@@ -275,6 +286,7 @@ impl LsmEngine {
         let rewritten = self.rewrite_tables();
         unpack(None);
         rewritten?;
+        // Only now does no row refer to the old packs, so this sweep removes them.
         sweep(Thoroughness::Complete)
     }
 
@@ -362,6 +374,7 @@ impl Engine for LsmEngine {
         if self.tree.new_runs() > open_files::pending_runs_max() * 3 / 4 {
             self.hooks.pacer.hurry();
         }
+        // Below the limit, a flush does not take this lock, so it need not wait for a running merge.
         if self.tree.new_runs() >= open_files::pending_runs_max() {
             let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
             self.make_room_for_run()?;
@@ -370,6 +383,7 @@ impl Engine for LsmEngine {
         let view = self.write_run(|run| fill(run).map(|()| changed_bytes = run.changed_bytes()))?;
         self.sweeper.count_run(changed_bytes);
         self.descents.count_run(changed_bytes);
+        // Every get examines the newest run first, so its index does not wait for the compaction thread.
         view.index_newest_run();
         Ok(())
     }
@@ -395,6 +409,7 @@ impl Engine for LsmEngine {
         let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
         // A scan that has ended may have kept replaced files.
         self.views.refresh(&self.tree);
+        // The limit 0 copies only one group of files, which needs the least free space.
         match self.sweep(0, Pace::Calm) {
             Ok(false) => self.reclaim_step(),
             // The tables may free the space that the sweep needs.
@@ -406,6 +421,7 @@ impl Engine for LsmEngine {
     fn drop_range(&self, start: &[u8], end: &[u8]) -> Result<(), EngineError> {
         let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
         self.rewrite(|| self.tree.drop_range(start, end).map_err(convert_error))?;
+        // The dropped rows may have been the last references to some value files.
         self.plan_sweep(Thoroughness::Tight)
     }
 

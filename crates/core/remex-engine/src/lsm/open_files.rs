@@ -36,6 +36,7 @@ pub(super) struct MergeFiles(usize);
 impl MergeFiles {
     /// Waits until the merges of other engines leave enough files for this number of runs.
     pub(super) fn take(runs: usize) -> Self {
+        // A merge that asked for more than the whole budget would wait forever.
         let files = (runs + OTHER_MERGE_FILES).min(BUDGET.merged);
         let used = MERGED_FILES.lock().unwrap_or_else(PoisonError::into_inner);
         let used = MERGE_ENDED.wait_while(used, |used| *used + files > BUDGET.merged);

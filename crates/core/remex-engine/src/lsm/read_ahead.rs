@@ -10,7 +10,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use super::values::Reference;
 use super::view::View;
 
-/// After a block was missing in the page cache, the blocks of this many keys are requested.
+/// After a block was missing in the page cache, the blocks of this many keys are requested. One miss makes further ones
+/// likely, and the limit ends the additional system calls once the blocks are cached.
 const KEYS_AFTER_MISS: usize = 2048;
 
 #[derive(Default)]
@@ -57,6 +58,8 @@ fn request_row(view: &View, key: &[u8], with_large_values: bool) -> Option<bool>
 fn request(file: &File, offset: u64, bytes: u32) -> bool {
     use rustix::io::{Errno, ReadWriteFlags, preadv2};
 
+    // The bytes are discarded, so a buffer on the stack is enough. It holds a usual block, or the start of a longer
+    // value.
     let mut buffer = [0; 12 << 10];
     let bytes = buffer.len().min(bytes as usize);
     let parts = &mut [std::io::IoSliceMut::new(&mut buffer[..bytes])];

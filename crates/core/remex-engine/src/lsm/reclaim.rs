@@ -24,8 +24,9 @@ const LOWEST: u8 = 6;
 pub(super) const ABOVE: u8 = LOWEST - 1;
 const SPARE: u8 = ABOVE - 1;
 
-/// A table is split if it overlaps more data than [`WIDE_TABLES`] tables of the usual size. Each
-/// part then overlaps at most the data of [`SPLIT_TABLES`] tables.
+/// A table is split if it overlaps more data than [`WIDE_TABLES`] tables of the usual size. Each part then overlaps at
+/// most the data of [`SPLIT_TABLES`] tables. These bounds limit the free space that one merge needs. They are far
+/// apart, because a merge also takes neighboring tables, and a part must not need another split.
 const SPLIT_TABLES: u64 = 4;
 const WIDE_TABLES: u64 = 12;
 
@@ -72,6 +73,7 @@ impl LsmEngine {
     pub(super) fn reclaim_step(&self) -> Result<bool, EngineError> {
         self.pack_levels()?;
         match (self.is_filled(ABOVE), self.is_filled(0)) {
+            // This level goes first, because only a merge into the lowest level frees the oldest rows.
             (true, _) => self.merge_above(),
             (false, true) => self.merge_downward(),
             (false, false) => Ok(false),
@@ -112,6 +114,8 @@ impl LsmEngine {
         // While large tables are split into smaller ones, no sorted run may be written. The smaller
         // tables would replace its newer rows.
         let _ingesting = self.ingesting.lock().unwrap_or_else(PoisonError::into_inner);
+        // The parts enter the tree as its newest run, so all newer rows must be in them. Merging the oldest level first
+        // keeps newer rows above older ones after each step.
         while let Some(level) = (0..ABOVE).rev().find(|level| self.is_filled(*level)) {
             self.compact_with(Compaction::MergeLevel { from: level, to: ABOVE })?;
         }
@@ -140,6 +144,8 @@ impl LsmEngine {
             }
             self.tree.add_run(tables).map_err(convert_error)
         })?;
+        // The library adds tables to level 0, and drops only that level. So the parts leave it, and the originals enter
+        // it. Both have the same rows, so reads are correct after each step.
         self.compact_with(Compaction::MoveLevel { from: 0, to: SPARE })?;
         self.compact_with(Compaction::MoveLevel { from: ABOVE, to: 0 })?;
         self.compact_with(Compaction::DropFirstLevel)?;

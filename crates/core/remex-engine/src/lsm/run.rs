@@ -47,6 +47,7 @@ impl LsmEngine {
     ) -> Result<Arc<View>, EngineError> {
         let _ingesting = self.ingesting.lock().unwrap_or_else(PoisonError::into_inner);
         self.failed_writes.write(&self.tree, || {
+            // The run changes a copy of the list, so a failure leaves the current list as it is.
             let files = (*self.views.current().values).clone();
             let mut run = Run {
                 writeback: Writeback::new(
@@ -69,28 +70,38 @@ impl LsmEngine {
         })
     }
 
+    /// Makes a run durable, and then visible. `docs/explanation/storage.md` lists what a crash leaves after each step.
     fn commit(&self, mut run: Run<'_>) -> Result<Arc<View>, EngineError> {
+        // The last pack may still add a frame to the open value file.
         run.end_pack()?;
+        // The value files are synced first, so that no durable row ever refers to a missing value.
         let files = run.values.finish()?;
         // Every sorted run ends with this row, which reads never return. The storage library
         // merges a table down only if the next level has tables before and after it. Without
         // this row, the last table of each level would never be merged.
         run.ingestion.write(END, files.encode()).map_err(convert_error)?;
+        // The lock is taken before the tree changes. Otherwise a merge could publish the new tables with the old gaps
+        // and the old list of value files.
         let mut publisher = self.views.publisher();
         let (before, begun) = (self.views.current(), Instant::now());
+        // From here on, the list on disk may name the new files, even if `finish` fails or panics.
         files.keep();
         if let Err(error) = run.ingestion.finish() {
+            // In doubt the files stay, because the next start deletes unlisted files but cannot restore listed ones.
             if is_list_unchanged(&self.tree).unwrap_or(false) {
                 files.delete_except(&before.values);
             }
             return Err(convert_error(error));
         }
+        // The files that a sweep has replaced may go only now, when no crash can bring back the old list.
         before.values.delete_except(&files);
         if let Some(observer) = self.commit_observer.get() {
             observer(begun.elapsed());
         }
         let view = before.next(&self.tree, ViewGaps::default(), Arc::new(files));
+        // The gaps are added before reads get the view, so that no client has to scan the tombstones again.
         run.gap_changes.apply(&before, &view);
+        // While this reference exists, `publish` cannot release the old view and its files.
         drop(before);
         publisher.publish(Arc::clone(&view));
         Ok(view)
@@ -104,6 +115,7 @@ impl Run<'_> {
     }
 
     fn write(&mut self, key: &[u8], row: &[u8]) -> Result<(), EngineError> {
+        // Keys must ascend, and the rows that wait in the pack have lower keys.
         self.end_pack()?;
         assert_key(key);
         self.writeback.add(key.len() + row.len());
@@ -121,6 +133,7 @@ impl Run<'_> {
         if self.pack.keys.is_empty() {
             return Ok(());
         }
+        // The writes below call this function again, and must find the pack empty.
         let mut pack = std::mem::take(&mut self.pack);
         let gets_frame = pack.values.len() >= self.large_bytes_min / 2;
         let span = gets_frame.then(|| self.values.append(&pack.values)).transpose()?;
@@ -151,6 +164,7 @@ impl RowSink for Run<'_> {
 
     fn put_cold(&mut self, key: &[u8], value: &[u8]) -> Result<(), EngineError> {
         self.unpacked_bytes_left = self.unpacked_bytes_left.saturating_sub(value.len() as u64);
+        // A tiny value stays in the table, where it costs little more than a reference.
         if self.unpacked_bytes_left > 0
             || value.len() < self.large_bytes_min / 16
             || Reference::decode(value).is_some()
@@ -159,6 +173,7 @@ impl RowSink for Run<'_> {
         }
         self.pack.keys.push((key.into(), u32::try_from(value.len()).map_err(io::Error::other)?));
         self.pack.values.extend_from_slice(value);
+        // Reading one value decodes its whole pack, so by default a pack ends at the size of a block of a table.
         if self.pack.values.len() >= 2 * self.large_bytes_min { self.end_pack() } else { Ok(()) }
     }
 

@@ -8,10 +8,14 @@ use std::sync::Arc;
 use super::key_index::{IndexedTable, short_hash};
 use super::library::TableId;
 
+/// Each run has one bit in each byte of a filter.
 const RUNS: usize = u8::BITS as usize;
 
-/// A filter has about this many bytes for each key of its largest run, and at most 512 KiB.
+/// A filter has about this many bytes for each key of its largest run, and at most 512 KiB. A run is ruled out only if
+/// none of its keys has the same short hash, so most hashes must be unused.
 const BYTES_PER_KEY: usize = 16;
+/// The hashes come from the slots of the indexes, whose 32 bits also hold the number of a block. More bits would
+/// exclude more tables.
 const HASH_BITS_MAX: u32 = 19;
 
 struct Filter {
@@ -47,6 +51,7 @@ impl RunFilters {
     /// Returns the filters for the runs that are not merged yet. Groups begin at the oldest run, so a new run changes none.
     pub(super) fn next(&self, pending: &[Vec<Arc<IndexedTable>>]) -> Self {
         let (newest, groups) = pending.as_rchunks::<RUNS>();
+        // The result of `absent` has 128 bits. Older runs get no filter, and are always searched.
         let positions = (newest.len()..=u128::BITS as usize - RUNS).step_by(RUNS);
         let groups =
             positions.zip(groups).filter(|(_, runs)| runs.iter().all(|run| run.len() == 1));

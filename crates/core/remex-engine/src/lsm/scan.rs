@@ -16,7 +16,8 @@ use crate::{
     Direction, EngineError, LazyRows, LazyValue, Row, Rows, SEEK_COST, range_through, row_cost,
 };
 
-/// A sequence of tombstones becomes a gap if reading it has cost this much.
+/// A sequence of tombstones becomes a gap if reading it has cost this much. A scan pays [`SEEK_COST`] before it looks
+/// for a gap, and again for the seek, so a much shorter gap would save nothing.
 const GAP_COST_MIN: u64 = 4 * SEEK_COST;
 
 /// An iterator that ends after the first read error, because the storage library does not define
@@ -44,6 +45,7 @@ impl Scan {
         end: Bound<&[u8]>,
         direction: Direction,
     ) -> Self {
+        // The row `END` belongs to the engine, and callers must not see it.
         let end = if end == Bound::Unbounded { Bound::Excluded(END) } else { end };
         let (start, end) = (start.map(Vec::from), end.map(Vec::from));
         Self {

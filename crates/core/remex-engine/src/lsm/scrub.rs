@@ -16,7 +16,7 @@ use super::values::{FileList, ValueFile};
 use crate::error::{corrupt, read_error};
 use crate::{EngineError, PacedReader, Pacer};
 
-/// Number of bytes in one step.
+/// Number of bytes in one step. The caller can pause or stop only between steps.
 const SLICE_BYTES: u64 = 1 << 20;
 
 /// Iterator that reads all files in parts.
@@ -43,6 +43,7 @@ struct FileReader {
 
 impl ScrubParts {
     pub(super) fn new(tree: Tree, values: &FileList, pacer: Arc<Pacer>) -> Self {
+        // A scrub is slow, and must not keep the space of files that a sweep replaces meanwhile.
         let value_files = values.files.iter().map(Arc::downgrade).collect();
         Self {
             tree,

@@ -142,6 +142,7 @@ impl View {
         black_box(
             hash.map(|hash| candidates.clone().fold(0, |sum, table| sum ^ table.touch(hash))),
         );
+        // The newest run comes first, so the first row or tombstone decides.
         for candidate in candidates {
             let row = candidate.get(key, hash, &self.indexing);
             let locate = |error| locate_damage(convert_error(error), [&candidate.table]);
@@ -194,6 +195,7 @@ impl Views {
         let indexing = Arc::clone(&folder.indexing);
         let empty =
             View { number: 0, runs, filters, indexing, level_bytes, gaps, values, value_bytes: 0 };
+        // The list of value files is a row, so a view of only the tables must read it first.
         let tables = empty.next(tree, ViewGaps::default(), Arc::default());
         let values = FileList::open(folder, &tables.get(END)?.unwrap_or_default())?;
         let current = RwLock::new(tables.next(tree, ViewGaps::default(), Arc::new(values)));
@@ -228,6 +230,7 @@ impl Publisher<'_> {
     pub(super) fn publish(&mut self, view: Arc<View>) {
         let mut current = self.current.write().unwrap_or_else(PoisonError::into_inner);
         self.replaced.push(std::mem::replace(&mut current, view));
+        // Releasing a view can delete files, and reads must not wait for that.
         drop(current);
         self.release();
     }

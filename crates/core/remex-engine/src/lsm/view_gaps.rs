@@ -7,7 +7,8 @@ use bytes::Bytes;
 
 use crate::Gaps;
 
-/// Memory limit for the gaps of a view, in bytes.
+/// Memory limit for the gaps of a view, in bytes. Each flush and merge copies the gaps, and a forgotten gap costs only
+/// one slow scan.
 const GAPS_BYTES_MAX: usize = 1 << 20;
 
 /// The gaps of one view. The mark of a gap estimates the cost of reading its tombstones.
@@ -33,6 +34,7 @@ impl ViewGaps {
         if gaps.bytes() > GAPS_BYTES_MAX {
             let mut by_cost: Vec<_> = gaps.iter().map(|(gap, cost)| (cost, gap.start)).collect();
             by_cost.sort_unstable();
+            // Half of the memory is freed, so that the next inserts need not sort again.
             for (_, start) in by_cost {
                 if gaps.bytes() > GAPS_BYTES_MAX / 2 {
                     gaps.remove(&start);

@@ -12,7 +12,7 @@ use std::time::Duration;
 use super::library::TableId;
 use crate::pacing::{Pacer, Steps};
 
-/// The tables are checked after rows of this size.
+/// The tables are checked after rows of this size. A check costs system calls, and no step is smaller than this.
 const CHECK_BYTES: u64 = 256 << 10;
 
 /// A pause at each check. On a busy machine, a request would otherwise wait for a whole time slice of this

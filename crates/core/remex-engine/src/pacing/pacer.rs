@@ -18,10 +18,13 @@ const FIRST_USUAL_SYNC: Duration = Duration::from_millis(2);
 
 /// Pieces stay small for this time after a delay. Many disks allow short bursts, so a few fast syncs prove nothing.
 const CAUTION: Duration = Duration::from_secs(60);
+/// Pieces are small for this time after the first sync, because the speed of the disk is still unknown.
 const FIRST_CAUTION: Duration = Duration::from_secs(5);
 
-/// After a delay, background work pauses this many times as long.
+/// After a delay, background work pauses this many times as long. So the foreground has the disk for about three
+/// quarters of the time.
 const PAUSE_FACTOR: u32 = 3;
+/// Background work must advance even while the foreground is always late, because writes depend on flushes and merges.
 const PAUSE_MAX: Duration = Duration::from_millis(100);
 
 /// From this delay on, all threads also keep a distance between their pieces. Otherwise they would end their pauses together.
@@ -42,7 +45,8 @@ const BUSY_BYTES_PER_SECOND: u64 = 8 << 20;
 /// The growth of the log is measured over this time.
 const RATE_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The time for which one call of [`Pacer::hurry`] holds.
+/// The time for which one call of [`Pacer::hurry`] holds. It ends by itself, so no caller has to report that its work
+/// has caught up.
 const HURRY: Duration = Duration::from_secs(5);
 
 /// Paces the background work of one node. It does nothing until the foreground reports to it.

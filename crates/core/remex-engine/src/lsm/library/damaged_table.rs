@@ -14,7 +14,8 @@ use super::block::{Block, decode};
 use super::{archive, lz4};
 use crate::lsm::damaged_file::{Corrector, DamagedFile};
 
-/// Size of one read in the search for the next header.
+/// Size of one read in the search for the next header. It is small, because one unreadable sector can fail the rest of
+/// a read.
 const SEARCHED_BYTES: u64 = 4096;
 
 pub(crate) enum TablePart {

@@ -83,6 +83,7 @@ impl Tree {
             .filter_block_pinning_policy(PinningPolicy::new([true, true, true, false]))
             .with_compaction_filter_factory(Some(filters))
             .open()?;
+        // A merge keeps the row with the highest number, so new runs must continue after the stored ones.
         seqno.set(inner.get_highest_persisted_seqno().map_or(0, |highest| highest + 1));
         let caches = Caches { tree: inner.id(), files: files.0, blocks };
         Ok(Self { inner, caches })

@@ -14,7 +14,8 @@ use super::format::{Reference, Span, into_value, is_intact};
 use super::list::FileList;
 use crate::lsm::damaged_file::{Corrector, DamagedFile};
 
-/// Without the list of files, the index is searched in this many bytes at the end of a file.
+/// Without the list of files, the index is searched in this many bytes at the end of a file. That holds about 65,000
+/// extents of 16 bytes.
 const INDEX_BYTES_MAX: u64 = 1 << 20;
 
 pub(crate) enum FoundValue {

@@ -33,6 +33,8 @@ impl FileList {
         let list = if row.is_empty() { Some(Self::default()) } else { Self::decode(folder, row) };
         let list =
             list.ok_or_else(|| corrupt(&folder.path, "the list of value files is invalid"))?;
+        // The check comes before any deletion, so that a damaged store keeps its value files. Comparing checksums would
+        // read all values at each start, and is left to the scrub.
         list.files.iter().try_for_each(|file| file.check_length())?;
         let mut unlisted = stored_files(&folder.path)?;
         let mut unlisted_heads = stored_files(&folder.heads.path)?;

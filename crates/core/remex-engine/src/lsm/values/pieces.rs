@@ -12,7 +12,7 @@ use crate::lsm::block_rows::READ_BYTES_MAX;
 use crate::pacing::{SMALL_PIECE_BYTES, will_need};
 use crate::{EngineError, Pacer};
 
-/// Earlier pieces may have left the page cache.
+/// The requested pieces are forgotten at this number (64 MiB), because the earliest may have left the page cache.
 const REQUESTED_MAX: usize = 256;
 
 #[derive(Default)]

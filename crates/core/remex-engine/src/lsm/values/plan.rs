@@ -5,8 +5,10 @@ use std::collections::VecDeque;
 use super::format::Span;
 use crate::lsm::library::SeqNo;
 
-/// A file is small below this fraction of the usual size (1/8). So many small files in a row become one.
+/// A file is small below this fraction of the usual size (1/8).
 const SMALL_FILE_PART: u64 = 8;
+/// This many adjacent small files become one, even if all their values are needed, because each run writes the whole
+/// list of files.
 const SMALL_FILES_MAX: usize = 8;
 
 /// How much of a file and its siblings must be unneeded, so that the rest is copied.
@@ -28,6 +30,8 @@ impl Thoroughness {
         unneeded_bytes * 100 > all_bytes * self.unneeded_percent_max()
     }
 
+    /// A lower limit saves space, but writes more: freeing one byte copies up to 2.3 bytes at 30 %, and up to 24 at 4
+    /// %.
     fn unneeded_percent_max(self) -> u64 {
         match self {
             Self::Regular => 30,
@@ -93,6 +97,7 @@ pub(super) fn choose(
     let (mut used, mut groups) = (used.into_iter().peekable(), Vec::new());
     while let Some(mut group) = used.find(may_move) {
         let mut has_sparse_file = is_sparse(&group);
+        // A group is copied in one step, so it grows only to the size of one file.
         while let Some(next) =
             used.next_if(|it| may_move(it) && group.needed_bytes + it.needed_bytes <= file_bytes)
         {

@@ -35,6 +35,7 @@ impl Window {
         let (bytes, end) = (u64::from(span.bytes), self.start + self.stored.len() as u64);
         let continues = self.file == file.entry.id && (self.start..=end).contains(&offset);
         if !continues || offset + bytes > end {
+            // A single get reads only its frame. Reads grow only as far as the caller has used the previous one.
             let wanted = if continues { READ_BYTES_MAX.min(2 * self.used_bytes) } else { 0 };
             let available = file.entry.frame_bytes - offset;
             self.stored = file.read(offset, wanted.min(available).max(bytes))?;
@@ -54,7 +55,8 @@ impl Window {
     }
 }
 
-/// A scan reads ahead in at most this many files.
+/// A scan reads ahead in at most this many files. Each window keeps up to [`READ_BYTES_MAX`], so they need at most 1
+/// MiB together.
 const WINDOWS_MAX: usize = 16;
 
 /// The windows of one scan. After overwrites, neighboring keys are in different files, but each file has them in order.

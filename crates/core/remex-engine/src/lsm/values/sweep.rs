@@ -23,7 +23,8 @@ const CHANGED_PART: u64 = 20;
 /// A sweep is also due after this many sorted runs, because small runs let history expire too, and add small files.
 const RUNS_MAX: u64 = 64;
 
-/// If the tables are larger than the value files, a sweep waits for up to this many times as many runs.
+/// If the tables are larger than the value files, a sweep waits for up to this many times as many runs. It would read
+/// much to free little, but must still run eventually.
 const RARITY_MAX: u64 = 8;
 
 /// The state of the sweeps of one engine.
@@ -82,6 +83,7 @@ impl LsmEngine {
     /// Replaces the plan.
     pub(crate) fn plan_sweep(&self, thoroughness: Thoroughness) -> Result<(), EngineError> {
         let Sweeper { plan, planned_bytes, left_bytes, runs, changed_bytes, .. } = &self.sweeper;
+        // The counters are reset before the view is taken, so that a run during the search counts for the next sweep.
         runs.store(0, Ordering::Relaxed);
         changed_bytes.store(0, Ordering::Relaxed);
         let Needs { files, unneeded_packed_bytes } = self.find_needed(&self.views.current())?;
@@ -116,6 +118,7 @@ impl LsmEngine {
             copied_bytes += group.needed_bytes;
             copied_bytes <= copied_bytes_max
         });
+        // A group above the limit is still copied, or the plan would never end.
         let count = fitting.count().max(1);
         let replaced = self.replace_files(plan.drain(..count).collect());
         if replaced.is_err() {
@@ -128,13 +131,17 @@ impl LsmEngine {
     }
 
     fn replace_files(&self, mut groups: Vec<Group>) -> Result<(), EngineError> {
+        // The copies are written before the run begins, so that flushes need not wait for them. Until then no list
+        // names them, and an error deletes them.
         let mut copies = Vec::new();
         for Group { needed, .. } in &mut groups {
+            // The addresses of siblings interleave, but a file needs them in ascending order.
             needed.sort_by_key(|frame| frame.span.address);
             let view = self.views.current();
             copies.extend(copy(&self.folder, &view.values, needed, self.options.table_bytes)?);
         }
         let ids = groups.iter().flat_map(|group| &group.ids).copied().collect();
+        // A run with only the new list swaps the files atomically. It counts toward the limit of runs like any other.
         self.make_room_for_run()?;
         self.write_run(|run| {
             run.values.replace(&ids, copies);

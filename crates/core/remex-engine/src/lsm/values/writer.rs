@@ -35,6 +35,8 @@ impl FileWriter {
     pub(super) fn create(folder: &Folder, first_address: u64) -> io::Result<Self> {
         // A scan can outlive its engine. With random names, it never deletes a file of the next engine in this folder.
         let id = RandomState::new().hash_one(first_address);
+        // The file counts as listed until it is created. If the name is taken, the error must not delete the existing
+        // file.
         let file = ValueFile::new(folder, Entry { id, first_address, ..Entry::default() }, true);
         let out =
             File::options().read(true).write(true).create_new(true).mode(0o600).open(&file.path)?;
@@ -81,6 +83,7 @@ impl FileWriter {
         self.write(self.unwritten.len())?;
         self.out.sync_all()?;
         self.file.entry.checksum = self.hasher.digest128();
+        // The head file needs no sync, because the engine can build it again from the values.
         if let Some(heads) = self.heads {
             self.file.heads.write(heads)?;
         }
@@ -107,6 +110,7 @@ impl<'a> Appender<'a> {
     pub(crate) fn append(&mut self, value: &[u8]) -> Result<Span, EngineError> {
         if self.list.files.is_empty() && !self.has_new_files {
             fs::DirBuilder::new().recursive(true).mode(0o700).create(&self.folder.path)?;
+            // The folder itself must survive a power cut before a list names a file in it.
             sync_parent(&self.folder.path)?;
         }
         self.has_new_files = true;
@@ -138,6 +142,8 @@ impl<'a> Appender<'a> {
         self.has_new_files |= !copies.is_empty();
         self.list.files.retain(|file| !ids.contains(&file.entry.id));
         self.list.files.extend(copies);
+        // `locate` searches the list by address. The sort is stable, so siblings stay in the order that `copy` has
+        // chosen.
         self.list.files.sort_by_key(|file| file.entry.first_address);
     }
 
@@ -150,6 +156,7 @@ impl<'a> Appender<'a> {
     pub(crate) fn finish(mut self) -> io::Result<FileList> {
         self.end_file()?;
         if self.has_new_files {
+            // Syncing a file does not make its name durable. One sync of the folder covers all new files.
             File::open(&self.folder.path)?.sync_all()?;
         }
         Ok(self.list)

@@ -15,7 +15,7 @@ use crate::Object;
 use crate::journal::{Mark, READ_MARKS, UndoId};
 
 /// The manager of a write of an undo.
-const UNDO: &str = "undo";
+const UNDO_MANAGER: &str = "undo";
 
 /// An API server stores a new object within this time after its `creationTimestamp`, which has whole seconds.
 const CREATION_MS_MAX: u64 = 2000;
@@ -25,11 +25,12 @@ pub(super) async fn correct_managers(
     reader: &Reader,
     entries: &mut [LogEntry],
 ) -> Result<(), Error> {
-    let marked = find_marked(reader, entries.iter().map(|entry| entry.revision).collect()).await?;
+    let revisions = entries.iter().map(|entry| entry.revision).collect();
+    let marked = find_marked(reader, revisions).await?;
     for entry in entries {
         if let Some(undo) = marked.get(&entry.revision) {
             entry.clue = Arc::new(undo.map_or(Clue::Independent, Clue::Undo));
-            entry.manager = Some(UNDO.to_owned());
+            entry.manager = Some(UNDO_MANAGER.to_owned());
         } else if entry.manager.is_some() && is_restored(reader, entry).await? {
             // Release 0.4 and `remex revert` write no mark.
             entry.manager = None;
@@ -41,7 +42,7 @@ pub(super) async fn correct_managers(
 /// Returns those of some revisions in which an undo has put its mark, each with this undo if the mark names it.
 async fn find_marked(
     reader: &Reader,
-    mut unknown: BTreeSet<Revision>,
+    mut unchecked: BTreeSet<Revision>,
 ) -> Result<BTreeMap<Revision, Option<UndoId>>, Error> {
     let mut marked = BTreeMap::new();
     let mut read = ReadHistory::default();
@@ -50,19 +51,20 @@ async fn find_marked(
     if !reader.may_read(&read.range) {
         return Ok(marked);
     }
-    while let Some(&revision) = unknown.last() {
-        read.from = unknown.first().copied();
-        read.start = Some(HistoryPosition { revision, after: None });
+    while let Some(&newest) = unchecked.last() {
+        read.from = unchecked.first().copied();
+        read.start = Some(HistoryPosition { revision: newest, after: None });
         let page = reader.call.history(read.clone(), Consistency::Stale).await?;
-        for mark in &page.changes {
-            if let Some(record) = &mark.record
-                && unknown.contains(&mark.revision)
+        for change in &page.changes {
+            if let Some(record) = &change.record
+                && unchecked.contains(&change.revision)
             {
-                marked.insert(mark.revision, Mark::decode(record).map(|mark| mark.undo));
+                let undo = Mark::decode(record).map(|mark| mark.undo);
+                marked.insert(change.revision, undo);
             }
         }
         let Some(next) = page.next else { break };
-        unknown.retain(|revision| *revision < next.revision);
+        unchecked.retain(|revision| *revision < next.revision);
     }
     Ok(marked)
 }
@@ -72,19 +74,19 @@ async fn is_restored(reader: &Reader, entry: &LogEntry) -> Result<bool, Error> {
     let (Some(created_ms), Some(written_ms)) = (entry.facts.created_ms, entry.time_ms) else {
         return Ok(false);
     };
-    if entry.change.verb != Verb::Created || written_ms.saturating_sub(created_ms) < CREATION_MS_MAX
-    {
+    let age_ms = written_ms.saturating_sub(created_ms);
+    if entry.change.verb != Verb::Created || age_ms < CREATION_MS_MAX {
         return Ok(false);
     }
     let key = KeyRange::single(&entry.change.key);
-    let deletion = reader.read_last_change(key, entry.previous_revision()).await?.changes.pop();
+    let mut page = reader.read_last_change(key, entry.previous_revision()).await?;
+    let deletion = page.changes.pop();
     let Some(deleted) = deletion.and_then(|change| change.previous) else { return Ok(false) };
     let uid = entry.facts.uid.clone();
     compute(move || {
         let Some(object) = Object::decode(&deleted.value.bytes) else { return false };
-        let is_as_old =
-            time_ms(&object.json()["metadata"]["creationTimestamp"]) == Some(created_ms);
-        is_as_old && object.text("/metadata/uid") == uid.as_deref()
+        let earlier_created_ms = time_ms(&object.json()["metadata"]["creationTimestamp"]);
+        earlier_created_ms == Some(created_ms) && object.text("/metadata/uid") == uid.as_deref()
     })
     .await
 }

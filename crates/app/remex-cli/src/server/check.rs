@@ -39,30 +39,32 @@ pub(crate) struct Findings {
 pub(crate) fn run(
     layers: &Layers,
     etcd: Option<EtcdSettings>,
-    adoption: Option<(&Adoption, Rehearsal)>,
+    rehearsal: Option<(&Adoption, Rehearsal)>,
 ) -> Findings {
     layers.warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
     let mut findings = Findings { problems: layers.invalid().collect(), ..Findings::default() };
     if !findings.problems.is_empty() {
         return findings;
     }
-    match Server::from_layers(layers) {
-        Ok(mut server) => {
-            if let Some(etcd) = etcd {
-                server.add_etcd(etcd);
-            }
-            let directories =
-                foreign_files::check_server(&server, layers, adoption.map(|(it, _)| it));
-            let can_describe = directories.is_ok();
-            find_problems(&server, adoption.map(|(it, _)| it), directories, &mut findings);
-            if let Some(etcd) = &server.etcd
-                && can_describe
-                && let Err(failure) = describe_data(adoption, etcd, &server.node, &mut findings)
-            {
-                findings.problems.push(failure);
-            }
+    let mut server = match Server::from_layers(layers) {
+        Ok(server) => server,
+        Err(failure) => {
+            findings.problems.push(failure);
+            return findings;
         }
-        Err(failure) => findings.problems.push(failure),
+    };
+    if let Some(etcd) = etcd {
+        server.add_etcd(etcd);
+    }
+    let adoption = rehearsal.map(|(adoption, _)| adoption);
+    let contents_check = foreign_files::check_server(&server, layers, adoption);
+    let can_describe = contents_check.is_ok();
+    find_problems(&server, adoption, contents_check, &mut findings);
+    if let Some(etcd) = &server.etcd
+        && can_describe
+        && let Err(failure) = describe_data(rehearsal, etcd, &server.node, &mut findings)
+    {
+        findings.problems.push(failure);
     }
     findings
 }
@@ -70,17 +72,17 @@ pub(crate) fn run(
 fn find_problems(
     server: &Server,
     adoption: Option<&Adoption>,
-    directories: Result<(), Failure>,
+    contents_check: Result<(), Failure>,
     findings: &mut Findings,
 ) {
     let mut node = server.node.clone();
     let folders = [&node.log_dir, &node.engine_dir, &node.snapshot_dir].into_iter().flatten();
     let mut results: Vec<_> =
         folders.chain([&node.data_dir]).map(|it| check_writable(it)).collect();
-    results.push(directories);
+    results.push(contents_check);
     // Both checks report a path that they cannot examine.
     results.dedup();
-    let has_folders = results.iter().all(Result::is_ok);
+    let are_folders_usable = results.iter().all(Result::is_ok);
     results.extend(server.audit_file.iter().map(|file| check_audit_file(file, &node.data_dir)));
     results.extend(check_ports(server));
     if let Some(etcd) = &server.etcd {
@@ -91,10 +93,12 @@ fn find_problems(
     if let Some(adoption) = adoption {
         node = adoption.first_config(&node);
     }
-    results.push(match secure::inspect(server) {
-        Ok(Some(security)) if has_folders => check_node(server, &node, security, findings),
-        inspected => inspected.map(drop),
-    });
+    let node_check = match secure::inspect(server) {
+        Ok(Some(security)) if are_folders_usable => check_node(server, &node, security, findings),
+        Ok(_) => Ok(()),
+        Err(failure) => Err(failure),
+    };
+    results.push(node_check);
     findings.problems.extend(results.into_iter().filter_map(Result::err));
 }
 
@@ -129,23 +133,25 @@ fn check_node(
     }
     secure::list_addresses(server, &config, &mut options);
     secure::warn_if_open(server, &config, &options);
-    Node::check(&with_placeholders(config, &server.join_urls), &options).map_err(not_opened)
+    let config = with_placeholders(config, &server.join_urls);
+    Node::check(&config, &options).map_err(not_opened)
 }
 
 fn describe_data(
-    adoption: Option<(&Adoption, Rehearsal)>,
+    rehearsal: Option<(&Adoption, Rehearsal)>,
     etcd: &EtcdSettings,
     node: &Config,
     findings: &mut Findings,
 ) -> Result<(), Failure> {
     let node = &Config { security: findings.security.clone(), ..node.clone() };
     // Before the swap, only the rehearsal knows the members.
-    if adoption.is_none_or(|(it, _)| it.is_complete) {
+    if rehearsal.is_none_or(|(adoption, _)| adoption.is_complete) {
         check_addresses(node, findings)?;
     }
     let directory = node.data_dir.display();
-    let before = member::replaced_name(node)?;
-    findings.data = match (adoption, remex::offline::node_name(&node.data_dir)) {
+    let old_name = member::replaced_name(node)?;
+    let stored_name = remex::offline::node_name(&node.data_dir);
+    findings.data = match (rehearsal, stored_name) {
         (Some((adoption, wanted)), _) => {
             // A directory of a node that cannot start would only take space.
             let kind = if findings.problems.is_empty() { wanted } else { Rehearsal::Check };
@@ -161,9 +167,9 @@ fn describe_data(
     if etcd.forces_new_cluster {
         findings.data.push(force::EFFECT.to_owned());
     }
-    let renaming =
-        before.map(|before| format!("the start renames {before} to {}", node.node_name()));
-    findings.data.extend(renaming);
+    if let Some(old_name) = old_name {
+        findings.data.push(format!("the start renames {old_name} to {}", node.node_name()));
+    }
     Ok(())
 }
 
@@ -181,7 +187,8 @@ fn check_addresses(config: &Config, findings: &mut Findings) -> Result<(), Failu
         Failure::new(Exit::Failure, format!("cannot check the peer certificate: {error}"))
             .remedy("raise the limit of open files, and try again")
     })?;
-    if stored.is_none() && !others.is_empty() {
+    let must_join = stored.is_none() && !others.is_empty();
+    if must_join {
         findings.problems.extend(mismatch.map(Failure::usage));
     } else {
         findings.notes.extend(mismatch);
@@ -191,7 +198,8 @@ fn check_addresses(config: &Config, findings: &mut Findings) -> Result<(), Failu
 }
 
 fn check_audit_file(file: &Path, data_dir: &Path) -> Result<(), Failure> {
-    let folder = file.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let parent = file.parent().filter(|parent| !parent.as_os_str().is_empty());
+    let folder = parent.unwrap_or(Path::new("."));
     let absolute = |path| std::path::absolute(path).unwrap_or_default();
     let cause = match access(file, Access::WRITE_OK) {
         _ if lookup::is_dir(file)? => "it is a directory".to_owned(),
@@ -217,10 +225,10 @@ fn check_ports(server: &Server) -> Vec<Result<(), Failure>> {
     if server.etcd.is_none() && !server.node.single_port {
         ports.push((server.node.peer_listen, "other nodes".to_owned(), PeerListen.to_string()));
     }
-    ports.extend(server.dialects.iter().map(|(dialect, address)| {
+    for (dialect, address) in &server.dialects {
         let option = NodeOption::render_dialect(dialect.protocol().name, "=ADDR");
-        (*address, format!("clients of {dialect}"), option)
-    }));
+        ports.push((*address, format!("clients of {dialect}"), option));
+    }
     let is_running = is_running(&server.node.data_dir);
     let check = |(address, clients, option): (SocketAddr, String, String)| {
         bind::check(address, &clients, &option, is_running)

@@ -34,8 +34,8 @@ struct OpenObserver {
     observations: watch::Receiver<Option<Observation>>,
     /// The events of the last observation that the caller has not taken yet.
     events: VecDeque<ClusterEvent>,
-    round: Option<Arc<Round>>,
-    findings: Option<Vec<Finding>>,
+    last_round: Option<Arc<Round>>,
+    last_findings: Option<Vec<Finding>>,
 }
 
 pub(crate) fn observe(monitor: &Monitor, caller: Caller) -> Result<Box<dyn Observer>, Error> {
@@ -44,8 +44,14 @@ pub(crate) fn observe(monitor: &Monitor, caller: Caller) -> Result<Box<dyn Obser
     requests.clock.authorize(&requests.rules.get(), &caller, Need::User)?;
     let mut observations = monitor.observations.subscribe();
     observations.mark_changed();
-    let (events, round, findings) = (VecDeque::new(), None, None);
-    Ok(Box::new(OpenObserver { requests, caller, observations, events, round, findings }))
+    Ok(Box::new(OpenObserver {
+        requests,
+        caller,
+        observations,
+        events: VecDeque::new(),
+        last_round: None,
+        last_findings: None,
+    }))
 }
 
 impl Observer for OpenObserver {
@@ -74,21 +80,21 @@ impl OpenObserver {
         let identity = self.requests.clock.authorize(&rules, &self.caller, Need::User)?;
         self.events.push_back(ClusterEvent::Cluster(cluster));
         let Some(round) = round else { return Ok(()) };
-        match self.round.replace(Arc::clone(&round)) {
-            Some(before) if Arc::ptr_eq(&before, &round) => return Ok(()),
+        let previous_round = self.last_round.replace(Arc::clone(&round));
+        match previous_round {
+            Some(previous) if Arc::ptr_eq(&previous, &round) => return Ok(()),
             Some(_) => {}
             None => self.events.push_back(ClusterEvent::Samples(round.past.clone())),
         }
         let mut sample = round.sample.clone();
-        let readable = sample
-            .prefixes
-            .iter()
-            .filter(|it| may_read(&self.requests.clock, &rules, &self.caller, it));
+        let clock = &self.requests.clock;
+        let readable =
+            sample.prefixes.iter().filter(|load| may_read(clock, &rules, &self.caller, load));
         sample.prefixes = readable.take(PREFIXES_MAX).cloned().collect();
         self.events.push_back(ClusterEvent::Sample(sample));
-        let findings = visible(&round.examination, identity.is_unrestricted).findings;
-        if self.findings.as_ref() != Some(&findings) {
-            self.findings = Some(findings.clone());
+        let findings = visible_diagnosis(&round.examination, identity.is_unrestricted).findings;
+        if self.last_findings.as_ref() != Some(&findings) {
+            self.last_findings = Some(findings.clone());
             self.events.push_back(ClusterEvent::Findings(findings));
         }
         Ok(())
@@ -101,42 +107,52 @@ fn may_read(clock: &LogClock, rules: &Rules, caller: &Caller, load: &PrefixLoad)
 }
 
 pub(crate) async fn diagnose(monitor: &Monitor, context: &Context<'_>) -> Result<Diagnosis, Error> {
-    let (requests, start) = (&monitor.node.requests, Instant::now());
+    let requests = &monitor.node.requests;
+    let start = Instant::now();
     requests.check_open()?;
     requests.authorize(context, Need::User).await?;
     let mut observations = monitor.observations.subscribe();
     let round_of = |newest: &Option<Observation>| newest.as_ref()?.round.clone();
-    let is_final = |round: Arc<Round>| {
+    let is_fresh_and_complete = |round: Arc<Round>| {
         round.observed_at >= start + DIAGNOSIS_MIN && round.examination.is_complete
     };
     let waiting = async {
-        observations.wait_for(|newest| round_of(newest).is_some_and(is_final)).await.is_ok()
+        observations
+            .wait_for(|newest| round_of(newest).is_some_and(is_fresh_and_complete))
+            .await
+            .is_ok()
     };
-    let late = || Error::new(ErrorCode::Timeout, "the members have not reported in time");
-    let context = Context { deadline: context.deadline.min(start + DIAGNOSIS_MAX), ..*context };
-    let waited = requests.wait(&context, waiting, late).await;
+    let timed_out = || Error::new(ErrorCode::Timeout, "the members have not reported in time");
+    let deadline = context.deadline.min(start + DIAGNOSIS_MAX);
+    let context = Context { deadline, ..*context };
+    let waited = requests.wait(&context, waiting, timed_out).await;
     let Some(round) = round_of(&observations.borrow()) else {
-        return Err(waited.err().unwrap_or_else(late).retry_after(1000));
+        let error = waited.err().unwrap_or_else(timed_out);
+        return Err(error.retry_after(1000));
     };
     let identity = requests.clock.authorize(&requests.rules.get(), &context.caller, Need::User)?;
-    Ok(visible(&round.examination, identity.is_unrestricted))
+    Ok(visible_diagnosis(&round.examination, identity.is_unrestricted))
 }
 
 /// Returns each problem once, and only what the caller may see.
-fn visible(examination: &Examination, is_root: bool) -> Diagnosis {
+fn visible_diagnosis(examination: &Examination, is_root: bool) -> Diagnosis {
     let reported = examination.reported.iter().filter(|it| is_root || Check::is_public(&it.check));
     let mut seen = BTreeSet::new();
-    let findings = reported.chain(&examination.public).filter(|finding| {
-        // Only the titles distinguish the histories of several prefixes.
-        seen.insert((finding.member.clone(), finding.title.clone()))
-    });
     let mut diagnosis = Diagnosis::default();
-    diagnosis.findings.extend(findings.cloned().map(|it| if is_root { it } else { redact(it) }));
+    for finding in reported.chain(&examination.public) {
+        // Only the titles distinguish the histories of several prefixes.
+        let is_new = seen.insert((finding.member.clone(), finding.title.clone()));
+        if is_new {
+            let shown = if is_root { finding.clone() } else { redact(finding.clone()) };
+            diagnosis.findings.push(shown);
+        }
+    }
     diagnosis.findings.sort_by_key(|finding| !finding.is_critical);
     diagnosis.checks.clone_from(&examination.checks);
     for check in &mut diagnosis.checks {
         if !is_root && !Check::is_public(check.name) {
-            (check.ok, check.skipped) = (None, vec!["needs the role root".to_owned()]);
+            check.ok = None;
+            check.skipped = vec!["needs the role root".to_owned()];
         }
         if diagnosis.findings.iter().any(|finding| finding.check == check.name) {
             check.ok = Some(false);

@@ -41,7 +41,7 @@ const LOOKUPS_MAX: usize = 16;
 
 /// The keys that a command names, in all branches.
 #[derive(Debug, Default)]
-struct Shape {
+struct KeySummary {
     keys: usize,
     deletes: usize,
     json_comparisons: usize,
@@ -53,38 +53,39 @@ struct Shape {
     has_range: bool,
 }
 
-impl Shape {
+impl KeySummary {
     fn of(op: &Op, large_values: &LargeValues) -> Self {
-        let mut shape = Self::default();
+        let mut summary = Self::default();
         for touch @ Touch { action, keys, .. } in op.footprint() {
             let Some(start) = keys.start() else { continue };
-            shape.keys += 1;
+            summary.keys += 1;
             match action {
-                Action::Put(value) => shape.put_bytes += value.bytes.len(),
-                Action::Delete => shape.deletes += 1,
+                Action::Put(value) => summary.put_bytes += value.bytes.len(),
+                Action::Delete => summary.deletes += 1,
                 Action::Compare(Comparison { field: Field::Json { .. }, .. }) => {
-                    shape.json_comparisons += 1
+                    summary.json_comparisons += 1
                 }
-                Action::Guard(_) => shape.has_range = true,
-                _ if !is_counted(&touch) => continue,
+                Action::Guard(_) => summary.has_range = true,
+                _ if !counts_as_work(&touch) => continue,
                 _ => {}
             }
-            shape.has_range |= matches!(keys, Keys::Range(range) if range.as_key().is_none());
-            shape.large_bytes += large_values.bytes(start);
+            summary.has_range |= matches!(keys, Keys::Range(range) if range.as_key().is_none());
+            summary.large_bytes += large_values.bytes(start);
         }
-        shape
+        summary
     }
 
     /// Returns the work that must wait for its turn. The request queue already limits the work that is proportional to the
     /// size of the command.
-    fn paced(&self, work_bytes: usize) -> usize {
+    fn paced_bytes(&self, work_bytes: usize) -> usize {
         work_bytes.saturating_sub(2 * self.put_bytes)
     }
 }
 
 /// Returns whether the stored values count as work. The values of a result have their own limit.
-fn is_counted(touch: &Touch<'_>) -> bool {
-    !matches!(touch.action, Action::Read(list) if !list.keys_only && list.count_max == 0)
+fn counts_as_work(touch: &Touch<'_>) -> bool {
+    let Action::Read(list) = touch.action else { return true };
+    list.keys_only || list.count_max != 0
 }
 
 /// Returns whether the work of a command must be measured. Measuring reads each key once more, so a put or a transaction of
@@ -94,18 +95,23 @@ fn may_be_bulk(op: &Op, limits: &Limits, large_values: &LargeValues) -> bool {
     if matches!(op.as_writes(), [Write::DeleteRange { .. }]) || matches!(op, Op::Update { .. }) {
         return false;
     }
-    let shape = Shape::of(op, large_values);
-    let other_bytes_max = match large_values.is_complete() {
+    let summary = KeySummary::of(op, large_values);
+    let unrecorded_bytes_max = match large_values.is_complete() {
         true => limits.value_bytes_max.min(SMALL_BYTES_MAX),
         // Huge values are never among the others, because the node has seen them or looked them up.
         false => limits.value_bytes_max.min(Limits::VALUE_BYTES_CEILING),
     };
-    let json_bytes_max = shape.json_comparisons * other_bytes_max.max(shape.large_bytes);
-    shape.has_range
-        || (large_values.has_unseen_huge() && shape.keys > LOOKUPS_MAX)
-        || JSON_FACTOR * json_bytes_max > PACED_BYTES_MIN
-        || shape.keys * other_bytes_max + shape.large_bytes > ATOMIC_BYTES_MAX
-        || shape.deletes * other_bytes_max + shape.paced(shape.large_bytes) > PACED_BYTES_MIN
+    let json_bytes_max = summary.json_comparisons * unrecorded_bytes_max.max(summary.large_bytes);
+    let work_bytes_max = summary.keys * unrecorded_bytes_max + summary.large_bytes;
+    let deleted_bytes_max = summary.deletes * unrecorded_bytes_max;
+    let paced_bytes_max = deleted_bytes_max + summary.paced_bytes(summary.large_bytes);
+
+    let may_hide_huge_value = large_values.has_unseen_huge() && summary.keys > LOOKUPS_MAX;
+    let is_unbounded = summary.has_range || may_hide_huge_value;
+    let may_be_refused = work_bytes_max > ATOMIC_BYTES_MAX;
+    let may_wait =
+        paced_bytes_max > PACED_BYTES_MIN || JSON_FACTOR * json_bytes_max > PACED_BYTES_MIN;
+    is_unbounded || may_be_refused || may_wait
 }
 
 impl RequestHandler {
@@ -122,7 +128,7 @@ impl RequestHandler {
     /// Records the sizes of the first values that a command changes or compares. Returns `None` if they cannot be read.
     fn look_up_sizes(&self, op: &Op) -> Option<()> {
         let replica = self.ready_replica()?;
-        let keys = op.footprint().filter(is_counted).filter_map(|touch| touch.keys.start());
+        let keys = op.footprint().filter(counts_as_work).filter_map(|touch| touch.keys.start());
         for key in keys.take(LOOKUPS_MAX) {
             let bytes = work::value_bytes(&read(&replica.state), key).ok()?;
             self.limits.large_values.add(key, bytes);
@@ -138,7 +144,8 @@ impl RequestHandler {
         identity: &Identity,
         proposal: &Proposal,
     ) -> Result<Option<SemaphorePermit<'_>>, Error> {
-        let (op, work) = (&proposal.op, self.check_work(context, identity, proposal).await?);
+        let op = &proposal.op;
+        let work = self.check_work(context, identity, proposal).await?;
         if op.as_read().is_some() {
             return Ok(None);
         }
@@ -147,8 +154,9 @@ impl RequestHandler {
             // Without this version, applying the transaction refuses it if its selected branch has too many keys.
             self.membership.leader.require_version(version, context).await.ok();
         }
-        let bytes = Shape::of(op, &self.limits.large_values).paced(work.bytes);
-        self.pace(context, bytes + JSON_FACTOR * work.json_bytes).await
+        let summary = KeySummary::of(op, &self.limits.large_values);
+        let bytes = summary.paced_bytes(work.bytes) + JSON_FACTOR * work.json_bytes;
+        self.pace(context, bytes).await
     }
 
     /// Returns the work of an atomic command, and refuses too much. A retry that gets a stored result is never refused.
@@ -201,20 +209,20 @@ impl RequestHandler {
             return Ok(None);
         }
         let begin = Instant::now();
-        let time = context.deadline.saturating_duration_since(begin);
-        let late = || {
+        let time_left = context.deadline.saturating_duration_since(begin);
+        let overloaded = || {
             let detail = "this node is busy with other requests that delete or replace much data";
             Error::new(ErrorCode::Overloaded, detail)
                 .hint(for_http("repeat the request after the time in the header Retry-After"))
                 .retry_after(1000)
         };
-        let waiting = Context { deadline: begin + time * 3 / 4, ..*context };
-        let permit = self.wait(&waiting, self.pacer.acquire(bytes), late).await?;
-        let end = waiting.deadline.min(Instant::now() + FLUSH_WAIT_MAX);
+        let waiting = Context { deadline: begin + time_left * 3 / 4, ..*context };
+        let permit = self.wait(&waiting, self.pacer.acquire(bytes), overloaded).await?;
+        let flush_deadline = waiting.deadline.min(Instant::now() + FLUSH_WAIT_MAX);
         let is_crowded = |replica: Arc<ReplicaHandle>| {
             replica.cluster.has_crowded_peer() || read(&replica.state).is_crowded()
         };
-        while self.replica().is_some_and(is_crowded) && Instant::now() < end {
+        while self.replica().is_some_and(is_crowded) && Instant::now() < flush_deadline {
             tokio::time::sleep(FLUSH_POLL).await;
         }
         Ok(Some(permit))

@@ -18,7 +18,7 @@ use crate::shared::refusals::Refusals;
 #[derive(Debug)]
 pub(crate) struct NodeLimits {
     /// The limits in the options of this node. They apply until the cluster has stored its settings.
-    own: Limits,
+    from_options: Limits,
     current: ArcSwap<Limits>,
     pub(crate) quotas: NodeQuotas,
     pub(crate) refusals: Refusals,
@@ -34,10 +34,10 @@ pub(crate) struct NodeLimits {
 }
 
 impl NodeLimits {
-    pub(crate) fn new(own: Limits) -> Self {
+    pub(crate) fn new(from_options: Limits) -> Self {
         Self {
-            current: ArcSwap::from_pointee(own.clone()),
-            own,
+            current: ArcSwap::from_pointee(from_options.clone()),
+            from_options,
             quotas: NodeQuotas::default(),
             needs_previous: Arc::default(),
             refusals: Refusals::default(),
@@ -68,8 +68,10 @@ impl NodeLimits {
     pub(crate) fn apply(&self, settings: &ClusterSettings) {
         self.value_rules.store(Arc::clone(settings.value_rules()));
         self.preferred_leaders.store(Arc::clone(settings.preferred_leaders()));
-        self.current.store(Arc::new(settings.limits(&self.own)));
-        if self.quotas.apply(&settings.quotas) {
+        let limits = settings.limits(&self.from_options);
+        self.current.store(Arc::new(limits));
+        let quotas_have_changed = self.quotas.apply(&settings.quotas);
+        if quotas_have_changed {
             self.refusals.clear_quotas();
         }
         self.audits_keys.store(settings.audits_keys(), Ordering::Relaxed);

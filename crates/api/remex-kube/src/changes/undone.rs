@@ -1,4 +1,10 @@
-//! Recognizes the writes of an undo. They restore earlier `managedFields`, which name the wrong manager.
+//! Keeps the log of changes from blaming the wrong program for the writes of an undo.
+//!
+//! The log takes the author of a change, its *manager*, from the `managedFields` of the object. An undo restores these
+//! fields too, so they name the author of the earlier version. Two signs reveal such a write:
+//!
+//! - An undo puts a [`Mark`] under a fixed key, in the same revision as each object.
+//! - Without a mark, a deleted object that returns with the same UID was restored, because an API server never reuses a UID.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,7 +26,8 @@ const UNDO_MANAGER: &str = "undo";
 /// An API server stores a new object within this time after its `creationTimestamp`, which has whole seconds.
 const CREATION_MS_MAX: u64 = 2000;
 
-/// Gives the writes of an undo the manager `undo`, and the clue by which they are folded into one row.
+/// Gives each marked write the manager `undo`, and a [`Clue`] with which the log shows all writes of that undo as one
+/// row. A restored object without a mark gets no manager, because its author is unknown.
 pub(super) async fn correct_managers(
     reader: &Reader,
     entries: &mut [LogEntry],
@@ -39,7 +46,8 @@ pub(super) async fn correct_managers(
     Ok(())
 }
 
-/// Returns those of some revisions in which an undo has put its mark, each with this undo if the mark names it.
+/// Returns the revisions among `unchecked` that have a mark, each with the id of its undo. Marks of release 0.5 have no
+/// id.
 async fn find_marked(
     reader: &Reader,
     mut unchecked: BTreeSet<Revision>,
@@ -48,9 +56,12 @@ async fn find_marked(
     let mut read = ReadHistory::default();
     read.range = KeyRange::single(&reader.filter.selection.registry.undo_mark());
     read.limit = READ_MARKS;
+    // A user who may not read the marks still gets the log.
     if !reader.may_read(&read.range) {
         return Ok(marked);
     }
+    // The key of the marks exists only during an undo, so its history is read, newest first. Each page begins at the
+    // newest unchecked revision, which skips the marks between the wanted revisions.
     while let Some(&newest) = unchecked.last() {
         read.from = unchecked.first().copied();
         read.start = Some(HistoryPosition { revision: newest, after: None });
@@ -74,6 +85,7 @@ async fn is_restored(reader: &Reader, entry: &LogEntry) -> Result<bool, Error> {
     let (Some(created_ms), Some(written_ms)) = (entry.facts.created_ms, entry.time_ms) else {
         return Ok(false);
     };
+    // A restored object keeps its old `creationTimestamp`. So an ordinary creation needs no read of the history.
     let age_ms = written_ms.saturating_sub(created_ms);
     if entry.change.verb != Verb::Created || age_ms < CREATION_MS_MAX {
         return Ok(false);

@@ -1,4 +1,10 @@
-//! Finds what would stop the start of a node, without starting it. Only a preparation changes a file.
+//! Finds what would stop the start of a node, without starting it.
+//!
+//! The check covers the settings, folders, ports and certificates, and collects the problems, so that an operator can fix
+//! them together. For `remex as etcd`, it also describes what the start would do with the data directory.
+//!
+//! If the node would adopt the data of etcd, the check *rehearses* the conversion of that data. Only
+//! [`Rehearsal::Prepare`] keeps the result, for the *swap* in which Remex replaces etcd. Nothing else leaves a change.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -35,7 +41,8 @@ pub(crate) struct Findings {
     security: Security,
 }
 
-/// Checks the settings of a node, and logs the warnings that it would log.
+/// Checks the settings of a node, and logs the warnings that it would log. `layers` has the settings from all sources,
+/// and `etcd` those of `remex as etcd`. `rehearsal` has the data of etcd to adopt, and whether its conversion is kept.
 pub(crate) fn run(
     layers: &Layers,
     etcd: Option<EtcdSettings>,
@@ -43,6 +50,7 @@ pub(crate) fn run(
 ) -> Findings {
     layers.warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
     let mut findings = Findings { problems: layers.invalid().collect(), ..Findings::default() };
+    // All further checks need valid settings.
     if !findings.problems.is_empty() {
         return findings;
     }
@@ -69,6 +77,8 @@ pub(crate) fn run(
     findings
 }
 
+/// Checks the folders, the audit file, the ports and the certificates. `contents_check` is the result of the search for
+/// foreign files in the folders.
 fn find_problems(
     server: &Server,
     adoption: Option<&Adoption>,
@@ -80,14 +90,15 @@ fn find_problems(
     let mut results: Vec<_> =
         folders.chain([&node.data_dir]).map(|it| check_writable(it)).collect();
     results.push(contents_check);
-    // Both checks report a path that they cannot examine.
+    // The checks for write access and for foreign files report the same failure if they cannot examine the data
+    // directory.
     results.dedup();
     let are_folders_usable = results.iter().all(Result::is_ok);
     results.extend(server.audit_file.iter().map(|file| check_audit_file(file, &node.data_dir)));
     results.extend(check_ports(server));
     if let Some(etcd) = &server.etcd {
         results.extend(sockets::check(etcd, true));
-        // Another name than the stored one is no error.
+        // `remex as etcd` can rename a node, so its name need not match the stored name.
         node.name = None;
     }
     if let Some(adoption) = adoption {
@@ -95,6 +106,7 @@ fn find_problems(
     }
     let node_check = match secure::inspect(server) {
         Ok(Some(security)) if are_folders_usable => check_node(server, &node, security, findings),
+        // The node cannot be checked: its folders have a problem, or it gets its certificate only at the start.
         Ok(_) => Ok(()),
         Err(failure) => Err(failure),
     };
@@ -102,6 +114,7 @@ fn find_problems(
     findings.problems.extend(results.into_iter().filter_map(Result::err));
 }
 
+/// Completes the configuration as a start would, and passes it to [`Node::check`].
 fn check_node(
     server: &Server,
     node: &Config,
@@ -124,6 +137,7 @@ fn check_node(
             config.data_dir = scratch.path().to_owned();
         }
         let lockouts = etcd.configure(&mut config, &mut options)?;
+        // The revocation lists would lock clients or members out. The check fails for that, although a start continues.
         if !lockouts.is_empty() {
             return Err(Failure::usage(lockouts.join("; ")));
         }
@@ -137,6 +151,7 @@ fn check_node(
     Node::check(&config, &options).map_err(not_opened)
 }
 
+/// Records what `remex as etcd` would do with the data directory, and rehearses the adoption if there is one.
 fn describe_data(
     rehearsal: Option<(&Adoption, Rehearsal)>,
     etcd: &EtcdSettings,
@@ -153,7 +168,7 @@ fn describe_data(
     let stored_name = remex::offline::node_name(&node.data_dir);
     findings.data = match (rehearsal, stored_name) {
         (Some((adoption, wanted)), _) => {
-            // A directory of a node that cannot start would only take space.
+            // Converted data would only take space if the node cannot start.
             let kind = if findings.problems.is_empty() { wanted } else { Rehearsal::Check };
             let lines = super::adopt::rehearse(adoption, node, etcd, kind)?;
             findings.is_prepared = kind == Rehearsal::Prepare && !adoption.is_complete;
@@ -177,6 +192,7 @@ fn describe_data(
 fn check_addresses(config: &Config, findings: &mut Findings) -> Result<(), Failure> {
     let mut own = config.peer_advertise.clone().unwrap_or_default();
     let mut others = config.join.clone();
+    // The stored addresses of a member take precedence over its options.
     let stored = last_membership(&config.data_dir);
     if let Some((member, membership)) = &stored {
         own.clone_from(&member.peer_address);
@@ -197,6 +213,7 @@ fn check_addresses(config: &Config, findings: &mut Findings) -> Result<(), Failu
     Ok(())
 }
 
+/// Checks that the node could write or create the audit file, without creating it.
 fn check_audit_file(file: &Path, data_dir: &Path) -> Result<(), Failure> {
     let parent = file.parent().filter(|parent| !parent.as_os_str().is_empty());
     let folder = parent.unwrap_or(Path::new("."));
@@ -218,6 +235,8 @@ fn check_audit_file(file: &Path, data_dir: &Path) -> Result<(), Failure> {
 
 /// Binds each address without listening on it. The ports of a running node are in use until its restart.
 fn check_ports(server: &Server) -> Vec<Result<(), Failure>> {
+    // Each item has an address, who connects to it, and the option that changes it. The main ports of `remex as etcd`
+    // are left to `sockets::check`.
     let mut ports = Vec::new();
     if server.etcd.is_none() {
         ports.push((server.listen, "clients".to_owned(), Listen.to_string()));
@@ -241,5 +260,6 @@ fn is_running(data_dir: &Path) -> bool {
     let text = remex_input::text::read_first_line(&data_dir.join("lock")).unwrap_or_default();
     let number = text.strip_prefix("process ").and_then(|number| number.parse::<i32>().ok());
     let process = number.filter(|number| *number > 0).and_then(Pid::from_raw);
+    // A process of another user answers with a permission error, so only "no such process" means that it has ended.
     process.is_some_and(|process| test_kill_process(process) != Err(Errno::SRCH))
 }

@@ -1,4 +1,8 @@
-//! Gives each caller the part of the observations that it may see.
+//! Shows the health of the cluster to a caller, without the parts that the caller may not see.
+//!
+//! While any caller is subscribed, the node asks all members for their reports once per second, which is a [`Round`]. It
+//! publishes the result as one [`Observation`] for all callers. [`observe`] turns the observations into a stream of events,
+//! and [`diagnose`] returns the findings of a single round.
 //!
 //! Permissions are checked against the rules of this node, so they need no quorum.
 
@@ -28,21 +32,26 @@ const DIAGNOSIS_MIN: Duration = Duration::from_millis(100);
 /// After this time, a diagnosis no longer waits for members. It is long enough to find a hung disk.
 const DIAGNOSIS_MAX: Duration = Duration::from_secs(6);
 
+/// The stream of one caller. A slow caller skips observations, so its queue never grows.
 struct OpenObserver {
     requests: Arc<RequestHandler>,
     caller: Caller,
     observations: watch::Receiver<Option<Observation>>,
     /// The events of the last observation that the caller has not taken yet.
     events: VecDeque<ClusterEvent>,
+    /// The last round that was queued. Several observations can contain the same round.
     last_round: Option<Arc<Round>>,
+    /// The last findings that were queued. They are sent again only if they change.
     last_findings: Option<Vec<Finding>>,
 }
 
+/// Opens a stream of events about the cluster, for any user.
 pub(crate) fn observe(monitor: &Monitor, caller: Caller) -> Result<Box<dyn Observer>, Error> {
     let requests = Arc::clone(&monitor.node.requests);
     requests.check_open()?;
     requests.clock.authorize(&requests.rules.get(), &caller, Need::User)?;
     let mut observations = monitor.observations.subscribe();
+    // If another caller has already caused an observation, the stream begins with it at once.
     observations.mark_changed();
     Ok(Box::new(OpenObserver {
         requests,
@@ -75,8 +84,10 @@ impl Observer for OpenObserver {
 }
 
 impl OpenObserver {
+    /// Queues the state of the cluster. For a new round, also queues its sample of the load, and changed findings.
     fn queue_events(&mut self, Observation { cluster, round }: Observation) -> Result<(), Error> {
         let rules = Arc::clone(&self.requests.rules.get());
+        // The caller may have lost its access since the stream began.
         let identity = self.requests.clock.authorize(&rules, &self.caller, Need::User)?;
         self.events.push_back(ClusterEvent::Cluster(cluster));
         let Some(round) = round else { return Ok(()) };
@@ -84,10 +95,13 @@ impl OpenObserver {
         match previous_round {
             Some(previous) if Arc::ptr_eq(&previous, &round) => return Ok(()),
             Some(_) => {}
+            // The first round of a stream also brings the samples of the earlier seconds.
             None => self.events.push_back(ClusterEvent::Samples(round.past.clone())),
         }
         let mut sample = round.sample.clone();
         let clock = &self.requests.clock;
+        // A prefix reveals a part of its keys. The limit comes after the filter, so that hidden prefixes do not use it
+        // up.
         let readable =
             sample.prefixes.iter().filter(|load| may_read(clock, &rules, &self.caller, load));
         sample.prefixes = readable.take(PREFIXES_MAX).cloned().collect();
@@ -106,6 +120,7 @@ fn may_read(clock: &LogClock, rules: &Rules, caller: &Caller, load: &PrefixLoad)
     clock.authorize(rules, caller, Need::Range(Verb::Read, &range)).is_ok()
 }
 
+/// Waits for a complete round that began after the request, and returns its findings.
 pub(crate) async fn diagnose(monitor: &Monitor, context: &Context<'_>) -> Result<Diagnosis, Error> {
     let requests = &monitor.node.requests;
     let start = Instant::now();
@@ -126,10 +141,12 @@ pub(crate) async fn diagnose(monitor: &Monitor, context: &Context<'_>) -> Result
     let deadline = context.deadline.min(start + DIAGNOSIS_MAX);
     let context = Context { deadline, ..*context };
     let waited = requests.wait(&context, waiting, timed_out).await;
+    // After a timeout, an incomplete round still counts, because a diagnosis matters most when members do not respond.
     let Some(round) = round_of(&observations.borrow()) else {
         let error = waited.err().unwrap_or_else(timed_out);
         return Err(error.retry_after(1000));
     };
+    // The rules may have changed during the wait.
     let identity = requests.clock.authorize(&requests.rules.get(), &context.caller, Need::User)?;
     Ok(visible_diagnosis(&round.examination, identity.is_unrestricted))
 }
@@ -147,6 +164,7 @@ fn visible_diagnosis(examination: &Examination, is_root: bool) -> Diagnosis {
             diagnosis.findings.push(shown);
         }
     }
+    // Critical findings come first.
     diagnosis.findings.sort_by_key(|finding| !finding.is_critical);
     diagnosis.checks.clone_from(&examination.checks);
     for check in &mut diagnosis.checks {
@@ -154,6 +172,7 @@ fn visible_diagnosis(examination: &Examination, is_root: bool) -> Diagnosis {
             check.ok = None;
             check.skipped = vec!["needs the role root".to_owned()];
         }
+        // A visible finding fails its check, even if the rest of that check is hidden from the caller.
         if diagnosis.findings.iter().any(|finding| finding.check == check.name) {
             check.ok = Some(false);
         }

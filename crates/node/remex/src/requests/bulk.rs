@@ -1,8 +1,17 @@
 //! Bounds the [`work`] of *bulk* commands, which replace or read much more data than their own size.
 //!
+//! For example, a delete of a few bytes moves a value of a megabyte to the history. Such stored bytes are the *work* of a
+//! command, and all other writes wait while it is applied. So two rules hold:
+//!
 //! - The node refuses a batch or a transaction with more than [`ATOMIC_BYTES_MAX`] of work.
 //! - Bulk commands of one node take turns, and wait while the write buffer of any node is crowded. Otherwise they would fill it
 //!   faster than flushes empty it, and the replica would block all clients.
+//!
+//! A command passes up to three steps, and most commands end after the first:
+//!
+//! 1. `must_measure` estimates the work, usually without a read.
+//! 2. `check_work` measures it in the state, and refuses too much.
+//! 3. `pace` waits until the command may be proposed.
 //!
 //! The node that receives the request decides, so all versions of Remex apply the same entries.
 
@@ -39,7 +48,7 @@ const FLUSH_POLL: Duration = Duration::from_millis(10);
 /// Maximum number of keys whose sizes a request looks up. A command with more keys is measured on another thread.
 const LOOKUPS_MAX: usize = 16;
 
-/// The keys that a command names, in all branches.
+/// Counts and sizes of the keys that a command names, in all branches. Computing them needs no read of the state.
 #[derive(Debug, Default)]
 struct KeySummary {
     keys: usize,
@@ -75,14 +84,16 @@ impl KeySummary {
         summary
     }
 
-    /// Returns the work that must wait for its turn. The request queue already limits the work that is proportional to the
-    /// size of the command.
+    /// Returns the work that must wait for its turn. The request queue already limits the work that is proportional to
+    /// the size of the command. So twice the size of the new values is exempt, and a put that replaces a value of a
+    /// similar size does not wait.
     fn paced_bytes(&self, work_bytes: usize) -> usize {
         work_bytes.saturating_sub(2 * self.put_bytes)
     }
 }
 
-/// Returns whether the stored values count as work. The values of a result have their own limit.
+/// Returns whether the stored values of these keys count as work. A read that only returns values does not count,
+/// because a response has its own limit. A count or a list of keys can pass much more data than it returns.
 fn counts_as_work(touch: &Touch<'_>) -> bool {
     let Action::Read(list) = touch.action else { return true };
     list.keys_only || list.count_max != 0
@@ -96,9 +107,11 @@ fn may_be_bulk(op: &Op, limits: &Limits, large_values: &LargeValues) -> bool {
         return false;
     }
     let summary = KeySummary::of(op, large_values);
+    // The largest value that a key can have if `large_values` has no size for it.
     let unrecorded_bytes_max = match large_values.is_complete() {
         true => limits.value_bytes_max.min(SMALL_BYTES_MAX),
-        // Huge values are never among the others, because the node has seen them or looked them up.
+        // The node does not know the values from before its start. Those above the ceiling are recorded anyway, because
+        // `must_measure` has looked them up.
         false => limits.value_bytes_max.min(Limits::VALUE_BYTES_CEILING),
     };
     let json_bytes_max = summary.json_comparisons * unrecorded_bytes_max.max(summary.large_bytes);
@@ -106,6 +119,7 @@ fn may_be_bulk(op: &Op, limits: &Limits, large_values: &LargeValues) -> bool {
     let deleted_bytes_max = summary.deletes * unrecorded_bytes_max;
     let paced_bytes_max = deleted_bytes_max + summary.paced_bytes(summary.large_bytes);
 
+    // `must_measure` has looked up only the first keys.
     let may_hide_huge_value = large_values.has_unseen_huge() && summary.keys > LOOKUPS_MAX;
     let is_unbounded = summary.has_range || may_hide_huge_value;
     let may_be_refused = work_bytes_max > ATOMIC_BYTES_MAX;
@@ -146,6 +160,7 @@ impl RequestHandler {
     ) -> Result<Option<SemaphorePermit<'_>>, Error> {
         let op = &proposal.op;
         let work = self.check_work(context, identity, proposal).await?;
+        // A read adds nothing to the write buffer, so it need not wait.
         if op.as_read().is_some() {
             return Ok(None);
         }
@@ -167,6 +182,7 @@ impl RequestHandler {
         Proposal { request_key, op, .. }: &Proposal,
     ) -> Result<Work, Error> {
         let replica = self.local_replica(context).await?;
+        // Both branches count at first, because the comparisons may have another result when the command is applied.
         let mut work = measure(&replica, op, Branches::Both).await?;
         if work.is_too_much() {
             // A refusal is a result of the request, so it must not depend on outdated data.
@@ -216,6 +232,7 @@ impl RequestHandler {
                 .hint(for_http("repeat the request after the time in the header Retry-After"))
                 .retry_after(1000)
         };
+        // A quarter of the time remains for the commit. A timeout after the proposal would leave its effect unknown.
         let waiting = Context { deadline: begin + time_left * 3 / 4, ..*context };
         let permit = self.wait(&waiting, self.pacer.acquire(bytes), overloaded).await?;
         let flush_deadline = waiting.deadline.min(Instant::now() + FLUSH_WAIT_MAX);

@@ -1,4 +1,8 @@
-//! The limits for requests on this node.
+//! [`NodeLimits`]: the settings and counters with which this node checks requests.
+//!
+//! The settings of the cluster are part of the replicated state. The driver thread copies them here when it applies a
+//! change, so that a request can read them without locking the state. The counters and locks exist only in the memory of
+//! this node.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,22 +18,31 @@ use crate::shared::large_values::LargeValues;
 use crate::shared::quotas::NodeQuotas;
 use crate::shared::refusals::Refusals;
 
-/// The limits for requests on this node.
+/// What the requests of a node share with each other and with its driver thread.
 #[derive(Debug)]
 pub(crate) struct NodeLimits {
     /// The limits in the options of this node. They apply until the cluster has stored its settings.
     from_options: Limits,
+    /// The limits in force: the settings of the cluster, or else `from_options`.
     current: ArcSwap<Limits>,
+    /// Counts the requests and open watches for the quotas that each node enforces by itself.
     pub(crate) quotas: NodeQuotas,
+    /// Why requests were recently refused, for the findings of `remex doctor`.
     pub(crate) refusals: Refusals,
+    /// The sizes of large values, from which a write estimates how much data it replaces.
     pub(crate) large_values: LargeValues,
+    /// The keys whose other writes wait for a patch.
     pub(crate) contested_keys: ContestedKeys,
-    /// Locked from the check of a user's share of a table until the write is applied.
+    /// Locked from the check of a user's share of a table until the write is applied. Otherwise concurrent writes could
+    /// all pass the check, and exceed the share together.
     pub(crate) table_turn: Mutex<()>,
-    /// Each write that needs the replaced records holds a clone.
+    /// Counts the running writes that return the records which they replace: each holds a clone. While no write or
+    /// watcher needs these records, applying a put can skip reading the large value that it replaces.
     pub(crate) needs_previous: Arc<()>,
     audits_keys: AtomicBool,
+    /// The formats and schemas that values must have.
     pub(crate) value_rules: ArcSwap<ValueRules>,
+    /// The members that should lead. This is no limit, but it arrives with the other settings.
     pub(crate) preferred_leaders: ArcSwap<PreferredLeaders>,
 }
 
@@ -50,6 +63,7 @@ impl NodeLimits {
         }
     }
 
+    /// Returns the limits that are in force now.
     pub(crate) fn get(&self) -> Arc<Limits> {
         self.current.load_full()
     }
@@ -64,7 +78,7 @@ impl NodeLimits {
         CheckMark::of(op, &self.value_rules.load()).is_some()
     }
 
-    /// Applies the stored settings of the cluster.
+    /// Copies the stored settings of the cluster, so that later requests are checked against them.
     pub(crate) fn apply(&self, settings: &ClusterSettings) {
         self.value_rules.store(Arc::clone(settings.value_rules()));
         self.preferred_leaders.store(Arc::clone(settings.preferred_leaders()));
@@ -72,6 +86,7 @@ impl NodeLimits {
         self.current.store(Arc::new(limits));
         let quotas_have_changed = self.quotas.apply(&settings.quotas);
         if quotas_have_changed {
+            // A finding about a quota must end as soon as an operator has raised the quota.
             self.refusals.clear_quotas();
         }
         self.audits_keys.store(settings.audits_keys(), Ordering::Relaxed);

@@ -101,8 +101,9 @@
 //! - Every call has a deadline. [`Builder::timeout`] sets it for all calls and [`Store::with_timeout`] for the
 //!   calls of one handle. Only [`ChangeStream::next`] and [`Store::failed`] wait without a deadline.
 //! - The error of a write tells whether the write may have been applied ([`Error::effect`]).
-//! - The crate has no global state: a process can run several nodes. Log events go to `tracing`. The crate
-//!   contains no HTTP and no command line.
+//! - A process can run several nodes. They share some limits and caches, such as those for open files and compiled
+//!   schemas: see "Global state" in `docs/how-to/embedding.md`.
+//! - Log events go to `tracing`. The crate contains no HTTP and no command line.
 //!
 //! A server that has its own API uses the [`Node`] directly, through the interfaces [`Node::service`] and
 //! [`Node::admin`].

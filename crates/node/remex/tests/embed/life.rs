@@ -198,7 +198,7 @@ async fn failed_open_returns_reason() {
     assert!(matches!(named, Err(OpenError::Identity(_))), "{named:?}");
 }
 
-/// Runs several nodes in one process, and checks that they change no global state.
+/// Nodes in one process keep their data apart, install no logger, and leave the working directory alone.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nodes_do_not_change_global_state_of_process() {
     let folder = tempfile::tempdir().unwrap();

@@ -79,8 +79,8 @@ storage:
   whenDeleted: Retain
   whenScaled: Retain
 
-# There is no CPU limit, because throttling delays heartbeats and causes elections. The memory limit is above
-# the worst case in docs/reference/limits.md. A node usually needs much less.
+# There is no CPU limit, because throttling delays heartbeats and causes elections. The memory limit is about
+# the worst case in docs/reference/limits.md, without `remex kube undo`. A node usually needs much less.
 resources:
   requests:
     cpu: 500m

@@ -1,4 +1,4 @@
-"""Runs judges side by side, each in its own namespaces, and prints one summary line for each."""
+"""Runs acceptance tests side by side, each in its own namespaces, and prints one summary line for each."""
 
 import argparse
 import importlib
@@ -17,9 +17,9 @@ from dev.acceptance.tools import REPOSITORY
 from dev.acceptance.trial import Trial
 
 JUDGES = [module.name.replace("_", "-") for module in pkgutil.iter_modules(judges.__path__)]
-# These judges run real kubelets, which is too slow for CI. They run only if they are named.
+# These acceptance tests run real kubelets, which is too slow for CI. They run only if they are named.
 NODE_JUDGES = ["kubelet", "kubelet-undo"]
-# These judges use the native API, which etcd does not have.
+# These acceptance tests use the native API, which etcd does not have.
 REMEX_JUDGES = ["kubernetes-objects", "kubernetes-undo", "etcdutl", "nginx", "python-client", "schemathesis"]
 REMEX_JUDGES += NODE_JUDGES
 # The tests of these libraries sleep for fixed times, so they and their nodes get the processor first.
@@ -35,51 +35,51 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument(
         "judges",
         nargs="*",
-        metavar="JUDGE",
+        metavar="NAME",
         help=f"{', '.join(JUDGES)} [default: all but {', '.join(NODE_JUDGES)}]",
     )
     parser.add_argument("--store", choices=["remex", "etcd"], default="remex")
     parser.add_argument("--program", type=Path, help="the program of the store [default for etcd: 3.5.1]")
-    parser.add_argument("--timed", action="store_true", help="also check speed, one judge at a time")
+    parser.add_argument("--timed", action="store_true", help="also check speed, one test at a time")
     parser.add_argument("--fuzz", type=int, metavar="SECONDS", help="the time for each run of Schemathesis")
-    parser.add_argument("--jobs", type=int, default=3, help="judges that run at the same time [default: 3]")
+    parser.add_argument("--jobs", type=int, default=3, help="tests that run at the same time [default: 3]")
     parser.add_argument(
         "--etcd",
         type=Path,
         default=tools.ETCD_FOR_KUBEADM,
         metavar="DIR",
-        help="the folder with etcd, etcdctl and etcdutl for the judge kubelet [default: those of Debian 13]",
+        help="the folder with etcd, etcdctl and etcdutl for the test kubelet [default: those of Debian 13]",
     )
     parser.add_argument(
         "--keep-after",
         metavar="STEP",
-        help="end a judge with nodes after this step or an error, and leave them running until Ctrl-C",
+        help="end a test with nodes after this step or an error, and leave them running until Ctrl-C",
     )
     parser.add_argument(
         "--case",
         action="append",
         default=[],
         metavar="NAME",
-        help="run only this case or group of the judge kubelet-undo; can be repeated",
+        help="run only this case or group of the acceptance test kubelet-undo; can be repeated",
     )
     parser.add_argument("--isolated-with-logs", type=Path, help=argparse.SUPPRESS)
     options = parser.parse_args()
     for unknown in set(options.judges) - set(JUDGES):
-        parser.error(f"unknown judge {unknown}; the judges are {', '.join(JUDGES)}")
+        parser.error(f"unknown acceptance test {unknown}; the acceptance tests are {', '.join(JUDGES)}")
     if options.store == "etcd" and set(options.judges) & set(REMEX_JUDGES):
         parser.error(f"{' and '.join(REMEX_JUDGES)} need --store remex")
     if options.store == "remex" and not options.program:
         parser.error("--store remex needs --program, for example target/release/remex")
     if options.keep_after and (len(options.judges) != 1 or options.judges[0] not in NODE_JUDGES):
-        parser.error(f"--keep-after needs exactly one judge with nodes: {', '.join(NODE_JUDGES)}")
+        parser.error(f"--keep-after needs exactly one acceptance test with nodes: {', '.join(NODE_JUDGES)}")
     if options.case and "kubelet-undo" not in options.judges:
-        parser.error("--case needs the judge kubelet-undo")
+        parser.error("--case needs the acceptance test kubelet-undo")
     options.etcd = options.etcd.resolve()
     options.program = (options.program or tools.ETCD_3_5 / "etcd").resolve()
     if not os.access(options.program, os.X_OK):
         parser.error(f"{options.program} is not a program")
     if os.geteuid() != 0:
-        parser.error("the judges need root, because each runs in its own namespaces")
+        parser.error("the acceptance tests need root, because each runs in its own namespaces")
     return options
 
 
@@ -90,7 +90,7 @@ def limit_seconds(judge: str, options: argparse.Namespace) -> int:
 
 
 def run_isolated(judge: str, options: argparse.Namespace) -> tuple[bool, str]:
-    """Runs this program again for one judge. Returns whether the judge passed, and its summary line."""
+    """Runs this program again for one test. Returns whether the test passed, and its summary line."""
     logs = Path(tempfile.mkdtemp(prefix=f"remex-{judge}-"))
     seconds = limit_seconds(judge, options)
     command = [
@@ -138,7 +138,7 @@ def main() -> bool:
     if subprocess.run([REPOSITORY / "dev/acceptance/install", *chosen], stdout=subprocess.DEVNULL).returncode:
         return False
     if options.keep_after:
-        # Ctrl-C also reaches the judge, which then removes its nodes and prints its summary.
+        # Ctrl-C also reaches the acceptance test, which then removes its nodes and prints its summary.
         signal.signal(signal.SIGINT, lambda *_: None)
     with ThreadPoolExecutor(1 if options.timed else options.jobs) as pool:
         results = list(pool.map(lambda judge: run_isolated(judge, options), chosen))

@@ -1,4 +1,4 @@
-"""Reads commands from the manual, so that a judge runs them as they are printed."""
+"""Reads commands from the manual, so that an acceptance test runs them as they are printed."""
 
 import re
 import textwrap
@@ -22,7 +22,7 @@ class Guide:
         """Returns the only block of code that contains this text."""
         found = [block for block in self._blocks if part in block]
         if len(found) != 1:
-            raise Failure(f"{self._page} has {len(found)} blocks with {part!r}, but the judge needs one")
+            raise Failure(f"{self._page} has {len(found)} blocks with {part!r}, but the test needs one")
         return replace_examples(found[0], self._values)
 
 

@@ -14,7 +14,7 @@ Process = subprocess.Popen[bytes]
 
 
 class Failure(Exception):
-    """A program did not do what the judge expected."""
+    """A program did not do what the acceptance test expected."""
 
 
 def expect(actual: object, expected: object) -> None:

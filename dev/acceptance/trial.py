@@ -1,4 +1,4 @@
-"""Collects the checks of one judge, and compares the failed ones with `differences.toml`."""
+"""Collects the checks of one acceptance test, and compares the failed ones with `differences.toml`."""
 
 import sys
 import textwrap
@@ -17,7 +17,7 @@ DIFFERENCES = tomllib.loads(Path(__file__).with_name("differences.toml").read_te
 
 
 class Trial:
-    """One run of one judge against one store."""
+    """One run of one acceptance test against one store."""
 
     def __init__(self, judge: str, options: Namespace) -> None:
         self.judge = judge
@@ -37,11 +37,11 @@ class Trial:
         try:
             judge(self)
         except Exception as error:
-            self.record("the judge runs to its end", describe(error))
+            self.record("the acceptance test runs to its end", describe(error))
 
     @contextmanager
     def check(self, name: str) -> Iterator[None]:
-        """Records whether a block raises an error. The judge continues in both cases."""
+        """Records whether a block raises an error. The acceptance test continues in both cases."""
         try:
             yield
         except Exception as error:
@@ -67,7 +67,7 @@ class Trial:
         return None
 
     def announce(self, step: str) -> None:
-        """Shows the progress of a judge that runs for many minutes."""
+        """Shows the progress of an acceptance test that runs for many minutes."""
         sys.stderr.write(f"{self.judge}: {time.monotonic() - self._started:4.0f} s: {step}\n")
 
     def report(self, heading: str, details: str) -> None:

@@ -1,1 +1,1 @@
-"""One module for each judge. The name of a judge is the name of its module, with hyphens."""
+"""One module for each test. The name of a test is the name of its module, with hyphens."""

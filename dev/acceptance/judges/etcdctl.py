@@ -54,7 +54,7 @@ def compare(version: str, expected: str | None, actual: str | None) -> str | Non
 
 
 def check_speed(trial: Trial) -> None:
-    """etcdctl judges these commands itself."""
+    """etcdctl checks these commands itself."""
     with Cluster(trial.store) as cluster:
         for version, etcdctl in CLIENTS.items():
             for kind in ["perf", "datascale"]:

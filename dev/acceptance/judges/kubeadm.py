@@ -1,4 +1,4 @@
-"""The phases of kubeadm add two control planes to a store, and remove one. The judge replaces the kubelet."""
+"""The phases of kubeadm add two control planes to a store, and remove one. The test replaces the kubelet."""
 
 import json
 import shutil

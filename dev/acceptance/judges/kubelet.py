@@ -1,7 +1,7 @@
 """Moves three control planes of kubeadm with real kubelets from etcd to Remex and back, by the guide.
 
 An application runs the whole time, and a client writes through each API server. A command of the guide that
-fails ends the judge, because the later steps need its result.
+fails ends the acceptance test, because the later steps need its result.
 """
 
 import re
@@ -109,7 +109,7 @@ class Steps:
         self._check_cluster("a join", "remex")
 
     def upgrade(self) -> None:
-        # kubeadm cannot migrate the configuration of the old CoreDNS that the judge has.
+        # kubeadm cannot migrate the configuration of the old CoreDNS that the acceptance test has.
         self._cluster.machines[1].run("kubeadm", "upgrade", "node", "--skip-phases=addon")
         self._check_cluster("kubeadm upgrade node", "remex")
 

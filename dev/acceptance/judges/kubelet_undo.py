@@ -31,7 +31,7 @@ def judge(trial: Trial) -> None:
 
 
 def run_cases(trial: Trial, machine: Machine, names: list[str]) -> None:
-    # A judge has another home directory, in which the script would not find the tools.
+    # An acceptance test has another home directory, in which the script would not find the tools.
     variables = {**os.environ, "REMEX_ACCEPTANCE_PYTHON": sys.executable}
     subprocess.run([tools.REPOSITORY / "dev/acceptance/undo/run", machine.directory, *names], env=variables)
     for name, failure in json.loads((machine.home / RESULTS).read_text()).items():

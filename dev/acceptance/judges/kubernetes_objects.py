@@ -1,6 +1,6 @@
 """Compares `remex kube get` with the API server and with kubectl, for every kind that the API server stores.
 
-No valid object has all its fields filled, but the API server does not validate what it reads. So the judge
+No valid object has all its fields filled, but the API server does not validate what it reads. So the test
 builds objects from the OpenAPI document, stores them as JSON, and lets the API server encode them.
 """
 

@@ -68,7 +68,7 @@ class Machine:
 
     def __init__(self, program: Path) -> None:
         self.guide = Guide("deliver-configuration.md", {"/etc/": "etc/", "/var/cache/": "cache/"})
-        # The judge has its own mounts, so nginx can use the paths that Debian has built into it.
+        # The acceptance test has its own mounts, so nginx can use the paths that Debian has built into it.
         for folder in ["/run", "/var/lib", "/var/log"]:
             run("mount", "-t", "tmpfs", "tmpfs", folder)
         for folder in ["bin", "certs", "etc/nginx", "etc/remex", "/var/lib/nginx", "/var/log/nginx"]:

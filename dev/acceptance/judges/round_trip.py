@@ -48,7 +48,7 @@ def swap_in_turn(cluster: Cluster, remex: Store, clients: Clients) -> None:
     """The first member stops cleanly and then lags. The others crash while they are written."""
     cluster.store = remex
     first, *others = cluster.nodes
-    # A request that a stopping leader drops would only make the judge wait for its timeout.
+    # A request that a stopping leader drops would only make the acceptance test wait for its timeout.
     cluster.make_leader(others[-1])
     stop(first)
     cluster.start_node(first, options=["--adopt"])

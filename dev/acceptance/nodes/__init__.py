@@ -4,8 +4,8 @@
 |---|---|
 | `machines` | creates and removes the isolated machines, through the script `node` |
 | `images` | builds images from local programs, so that nothing is pulled |
-| `kubeadm` | `start_cluster` gives a judge three control planes with stacked etcd |
-| `single` | `start_single_node` gives a judge one control plane, with Remex as its external etcd |
+| `kubeadm` | `start_cluster` gives an acceptance test three control planes with stacked etcd |
+| `single` | `start_single_node` gives an acceptance test one control plane, with Remex as its external etcd |
 | `move` | runs the commands of docs/how-to/move-kubeadm-from-etcd.md on them |
 | `shop` | an application whose pods show whether the cluster works |
 

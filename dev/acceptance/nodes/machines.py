@@ -54,7 +54,7 @@ class Machine:
         run(NODE, "down", self.directory)
 
     def save_logs(self) -> None:
-        """Copies the logs that explain most failures to those of the judge."""
+        """Copies the logs that explain most failures to those of the acceptance test."""
         patterns = {
             "kubelet": "kubelet.log",
             "store": "pods/*_etcd-*/*/*",
@@ -69,7 +69,7 @@ class Machine:
 
 
 class Site:
-    """The machines of one judge, and the directory `work`, which is the only one that they can change."""
+    """The machines of one test, and the directory `work`, which is the only one that they can change."""
 
     def __init__(self, work: Path, cleanup: ExitStack) -> None:
         self.work = work
@@ -94,7 +94,7 @@ def open_site(remex: Path, etcd_programs: Path) -> Iterator[Site]:
     for number in STOP_SIGNALS:
         signal.signal(number, interrupt_once)
     with ExitStack() as cleanup:
-        # The temporary directory of a judge is in memory, and four machines have several GB of images.
+        # The temporary directory of a test is in memory, and four machines have several GB of images.
         work = Path(tempfile.mkdtemp(prefix="remex-nodes-", dir="/var/tmp"))
         cleanup.callback(shutil.rmtree, work)
         (work / "registry").mkdir()
@@ -108,7 +108,7 @@ def open_site(remex: Path, etcd_programs: Path) -> Iterator[Site]:
 
 
 def create_bridge() -> None:
-    """Turns the network of the judge into that between the machines. No link leads out of it."""
+    """Turns the network of the acceptance test into that between the machines. No link leads out of it."""
     links = {link["ifname"] for link in json.loads(run("ip", "-json", "link")) if "link_type" in link}
     if not {"own", "unused"} <= links or run("ip", "route", "show", "default"):
         raise Failure("the machines need the private network of .ci/isolated; use dev/acceptance/run")

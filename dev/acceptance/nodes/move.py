@@ -1,6 +1,6 @@
 """The steps of docs/how-to/move-kubeadm-from-etcd.md. Each command comes from that page.
 
-A judge that only needs a cluster on Remex calls `Move(cluster).move_to_remex()`.
+An acceptance test that only needs a cluster on Remex calls `Move(cluster).move_to_remex()`.
 """
 
 import json

@@ -1,1 +1,1 @@
-"""What the judges of the OpenAPI document need: nodes, and the configuration of Schemathesis."""
+"""What the acceptance tests of the OpenAPI document need: nodes, and the configuration of Schemathesis."""

@@ -2,8 +2,8 @@
 
 - A stream is cut after a moment, and `wait` is shortened.
 - A new member always has the address of the spare node, so the node contacts nothing else.
-- A backup always goes to a directory of the judge, so the node writes nowhere else and contacts no S3 server.
-- A request to remove the tested node, or the judge's user, role or token, gets another name instead.
+- A backup always goes to a directory of the test, so the node writes nowhere else and contacts no S3 server.
+- A request to remove the tested node, or the test's user, role or token, gets another name instead.
 - After a request has changed a setting, a quota or the need for a token, the change is undone.
 """
 

@@ -1,4 +1,4 @@
-"""Nodes of Remex with the native API, in the network of one judge."""
+"""Nodes of Remex with the native API, in the network of one acceptance test."""
 
 import tempfile
 from collections.abc import Iterator

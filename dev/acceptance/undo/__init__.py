@@ -1,4 +1,4 @@
-"""The cases of the judge `kubelet-undo`. Each makes a mistake, undoes it, and then asks the application.
+"""The cases of the test `kubelet-undo`. Each makes a mistake, undoes it, and then asks the application.
 
 They run inside the machine of `nodes/single.py`, where they reach pods, Services and volumes directly.
 

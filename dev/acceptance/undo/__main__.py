@@ -1,4 +1,4 @@
-"""Runs cases of `remex kube undo` side by side, inside the machine of the judge kubelet-undo."""
+"""Runs cases of `remex kube undo` side by side, inside the machine of the acceptance test kubelet-undo."""
 
 import argparse
 import filecmp

@@ -1,7 +1,7 @@
 //! Commands for developers and CI: `cargo xtask COMMAND`. Most of them need only Rust and a C compiler.
 //!
 //! - [`commands`]: checks, fixes and benchmarks
-//! - [`long_tests`]: long repetitions, outside judges, and tests that need other programs
+//! - [`long_tests`]: long repetitions, acceptance tests, and tests that need other programs
 //! - [`nightly`]: all checks that are too slow for CI
 //! - [`fuzz`]: runs libFuzzer on the parsers
 //! - [`tidy`]: checks of the repository that the compiler and clippy do not make; `cargo test` runs

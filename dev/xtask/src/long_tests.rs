@@ -36,18 +36,18 @@ pub fn crash(arguments: &[&str]) -> anyhow::Result<()> {
     test("crash", &filter, &variables)
 }
 
-/// Runs the outside judges in the folder `dev/acceptance`, and the second tier of
-/// tests, except for the test of [`upgrade`]. Names select judges or tests.
+/// Runs the acceptance tests in the folder `dev/acceptance`, and the second tier of
+/// tests, except for the test of [`upgrade`]. Names select acceptance tests or Rust tests.
 ///
 /// # Errors
-/// Fails if a judge or a test fails, a program is not installed, or an argument is unknown.
+/// Fails if a test fails, a program is not installed, or an argument is unknown.
 pub fn acceptance(arguments: &[&str]) -> anyhow::Result<()> {
     let Selection { judges, tests } = Selection::parse(arguments)?;
     let judged = judges.map_or(Ok(()), run_judges);
     tests.map_or(Ok(()), |tests| run_ignored_tests(&tests)).and(judged)
 }
 
-/// The arguments for the judges and for the tests. `None` means that they do not run.
+/// The arguments for the acceptance tests and for the Rust tests. `None` means that they do not run.
 #[derive(Debug, PartialEq)]
 struct Selection<'a> {
     judges: Option<Vec<&'a str>>,
@@ -103,7 +103,7 @@ fn run_judges(arguments: Vec<&str>) -> anyhow::Result<()> {
     let built = needs_program.then(build).transpose()?;
     let built = built.map(|path| format!("--program={}", path.display()));
     let arguments: Vec<&str> = arguments.into_iter().chain(built.as_deref()).collect();
-    print_heading("outside judges")?;
+    print_heading("acceptance tests")?;
     run(&root().join("dev/acceptance/run").display().to_string(), &arguments, &[])
 }
 

@@ -2,7 +2,7 @@
 //! `compose.yaml` with the tools that `.ci/install-tools` installs.
 //!
 //! The checks need no network, no cluster and no container engine. Checks that need no tool are in
-//! [`crate::tidy`]. The judge `helm` in the folder `dev/acceptance` uses a real API server.
+//! [`crate::tidy`]. The acceptance test `helm` in the folder `dev/acceptance` uses a real API server.
 
 use std::fs;
 use std::path::{Path, PathBuf};

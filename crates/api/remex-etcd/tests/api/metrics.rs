@@ -1,4 +1,4 @@
-//! The series of etcd in `/metrics`. The judge `prometheus` tests them with faults.
+//! The series of etcd in `/metrics`. The acceptance test `prometheus` checks them with faults.
 
 use remex_etcd::proto::method::{PUT, STATUS, WATCH};
 use remex_etcd::proto::{Empty, PutRequest};

@@ -4,7 +4,7 @@ use std::fmt;
 
 const ADMISSION: &str = "admissionregistration.k8s.io";
 
-/// The resources that the API server stores. The judge `kubernetes-objects` compares them with a real one.
+/// The resources that the API server stores. The acceptance test `kubernetes-objects` compares them with a real one.
 pub(super) const BUILT_IN: &[BuiltIn] = &[
     namespaced("", "ConfigMap", "configmaps").short(&["cm"]),
     namespaced("", "Endpoints", "endpoints").short(&["ep"]).stored_in("services/endpoints"),

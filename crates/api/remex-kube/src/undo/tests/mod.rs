@@ -1,4 +1,4 @@
-//! The rules of an undo on a real node. The judges `kubernetes-undo` and `kubelet-undo` test them against Kubernetes.
+//! The rules of an undo on a real node. The acceptance tests `kubernetes-undo` and `kubelet-undo` check them against Kubernetes.
 
 mod harm;
 mod incomplete;

@@ -8,7 +8,7 @@
 //! | schemas | the types of the bodies, with their documentation |
 //! | the status of each error | the conversion of an error to a `Problem` |
 //!
-//! The test `cluster::openapi` of `remex-cli` compares the query parameters with a running node, and the judge
+//! The test `cluster::openapi` of `remex-cli` compares the query parameters with a running node, and the acceptance test
 //! `schemathesis` compares the responses.
 
 mod backups;

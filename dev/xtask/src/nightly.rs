@@ -50,6 +50,7 @@ const SHORT: Amounts = Amounts {
 
 type Step = fn(&Amounts) -> anyhow::Result<()>;
 
+/// Add a new step to `.github/workflows/nightly.yaml` too.
 const STEPS: &[(&str, Step)] = &[
     ("deny", |_| cargo("dependencies", &["deny", "--workspace", "--locked", "check"], &[])),
     ("builds", |_| run(&root().join(".ci/test-builds").display().to_string(), &[], &[])),

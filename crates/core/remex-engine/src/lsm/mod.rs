@@ -171,6 +171,9 @@ impl LsmEngine {
         let manifest = Manifest::read(directory)?;
         if let Some(manifest) = &manifest {
             manifest.check_tables()?;
+            // A killed process may not have synced its last rename of `current`. A power cut must not take that back once the
+            // replaced tables and the entries of the log are gone.
+            File::open(directory)?.sync_all()?;
             remove_temporary_files(directory)?;
         }
         let hooks = Arc::new(Hooks { directory: directory.to_owned(), pacer, ..Hooks::default() });

@@ -19,6 +19,7 @@
 //! | `convert`, `tables` | convert the keys, and the leases and accounts, for both |
 //! | `compare` | reads the result of a rehearsal back |
 //! | `peer_hashes`, `peer_http` | compare the running members of etcd in a rehearsal |
+//! | `listeners` | whether the peer ports of the options are those of etcd |
 //! | `outdated` | makes sure that neither store serves data that the other one has superseded |
 //!
 //! Invariant: the content of `member/` never changes, so the operator can go back to etcd.
@@ -26,6 +27,7 @@
 mod agreement;
 mod compare;
 mod convert;
+mod listeners;
 mod majority;
 mod mount;
 mod outdated;
@@ -58,7 +60,7 @@ pub use self::swap::{PeerPorts, Swap};
 use crate::Failure;
 use crate::conversion::failed;
 use crate::import::directory::{DATABASE, GUARD, LOG};
-use crate::import::{DataSummary, EtcdMember, EtcdSnapshot};
+use crate::import::{DataSummary, EtcdMember, EtcdSnapshot, SHORT_LOG};
 
 const LOG_TARGET: &str = "remex::server::adopt";
 
@@ -106,8 +108,9 @@ struct Found {
     state: Result<EtcdSnapshot, Failure>,
     /// Describes `state` for the comparison with the other members.
     summary: Option<DataSummary>,
-    /// A warning about data that the swap leaves behind, apart from accounts.
-    loss: Option<&'static str>,
+    /// Warnings about data that the swap leaves behind, apart from accounts.
+    losses: Vec<&'static str>,
+    has_peer_tls: bool,
 }
 
 impl Adoption {
@@ -207,10 +210,14 @@ impl Adoption {
     fn check_vacant(&self) -> Result<(), Failure> {
         lookup::check_access(&self.data_dir, Need::Write)?;
         let folder = self.data_dir.join(FOLDER);
+        let name = self.quote(FOLDER);
+        if self.is_link_or_mount(&folder)? {
+            let cause = format!("{name} is a link or a mount point, which the swap cannot replace");
+            return Err(self.refuse(cause).remedy("remove the link, or unmount the folder"));
+        }
         if lookup::list(&folder)?.is_empty() {
             return Ok(());
         }
-        let name = self.quote(FOLDER);
         if Contents::of(&folder)? == Contents::Node {
             let cause = format!("the folder {name} has the data of a node");
             return Err(self.refuse(cause).remedy(format!(
@@ -219,6 +226,19 @@ impl Adoption {
             )));
         }
         Err(self.refuse(format!("the folder {name} has other files")).remedy("move it away"))
+    }
+
+    fn is_link_or_mount(&self, folder: &Path) -> Result<bool, Failure> {
+        if fs::read_link(folder).is_ok() {
+            return Ok(true);
+        }
+        if !lookup::is_dir(folder)? {
+            return Ok(false);
+        }
+        self.check_readable(folder)?;
+        let is_same =
+            mount::is_same(&self.data_dir, folder).map_err(|error| self.unreadable(error))?;
+        Ok(!is_same)
     }
 
     /// Checks that the folder of Remex will be on the volume of etcd's files. Beside it, a container keeps nothing.
@@ -303,6 +323,7 @@ impl Adoption {
                 )));
         }
         let has_old_keys = member.has_old_keys().map_err(|error| self.unreadable(error))?;
+        let has_peer_tls = member.has_peer_tls().map_err(|error| self.unreadable(error))?;
         let state = member.read_state().map_err(|error| match error.kind() {
             io::ErrorKind::Other => self.refuse(error).remedy(FLUSH),
             _ => self.unreadable(error),
@@ -321,8 +342,14 @@ impl Adoption {
         if self.is_forced && !self.is_complete {
             keep_only_own(&mut origin);
         }
-        let loss = if has_old_keys { Some(OLD_KEYS) } else { None };
-        Ok(Found { origin, state, summary, loss })
+        let mut losses = Vec::new();
+        if has_old_keys {
+            losses.push(OLD_KEYS);
+        }
+        if state.as_ref().is_ok_and(|state| state.has_short_log) {
+            losses.push(SHORT_LOG);
+        }
+        Ok(Found { origin, state, summary, losses, has_peer_tls })
     }
 
     /// Returns the path of a file in the directory of etcd, in a form that the operator can paste into a shell.

@@ -13,6 +13,7 @@ use remex_model::{ClusterId, Member, MemberRole};
 use remex_tls::NodeTls;
 use serde_json::Value;
 
+use super::listeners;
 use super::peer_http::{self, Response};
 use super::progress::Progress;
 
@@ -31,6 +32,8 @@ pub(super) struct PeerReport {
     pub(super) is_suspect: bool,
     /// The voters to which the swap could not connect either, each with the cause.
     pub(super) unreachable: Vec<String>,
+    /// The address of this member, if etcd listens there and the node would not.
+    pub(super) abandoned_address: Option<String>,
 }
 
 impl PeerReport {
@@ -56,20 +59,21 @@ struct EtcdHash {
 struct Peers<'a> {
     cluster: ClusterId,
     tls: Option<&'a NodeTls>,
-    /// The peer port of this member.
-    listen: SocketAddr,
+    /// The peer ports of this member.
+    listeners: &'a [SocketAddr],
 }
 
 /// Compares this member with all others. Blocks the thread.
 pub(super) fn compare(
     origin: &Origin,
     node: &Config,
+    listeners: &[SocketAddr],
     progress: &Progress,
 ) -> io::Result<PeerReport> {
     progress.say("asking the members of etcd for the hashes of their keys");
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let tls = node.security.tls.as_deref();
-    let peers = Peers { cluster: origin.cluster, tls, listen: node.peer_listen };
+    let peers = Peers { cluster: origin.cluster, tls, listeners };
     runtime.block_on(peers.compare(origin, progress))
 }
 
@@ -78,7 +82,11 @@ impl Peers<'_> {
         let mut report = PeerReport::default();
         let listed = origin.members.iter().find(|(member, _)| member.id == origin.id);
         let (own_member, own_role) = listed.expect("the members include this one");
-        let own = match self.fetch(own_member, CURRENT).await {
+        if listeners::differ_from_etcd(self.listeners, &own_member.peer_address).await {
+            report.abandoned_address = Some(own_member.peer_address.clone());
+            return Ok(report);
+        }
+        let own = match self.fetch_own(own_member).await {
             Ok(own) => own,
             Err(error) => {
                 report.note_failure(own_member, *own_role, &error);
@@ -123,6 +131,22 @@ impl Peers<'_> {
         Ok(report)
     }
 
+    /// The advertised address may work only on other machines: Debian resolves the own host name to 127.0.1.1.
+    async fn fetch_own(&self, own: &Member) -> io::Result<EtcdHash> {
+        let failure = match self.fetch(own, CURRENT).await {
+            Err(error) if error.kind() == io::ErrorKind::NotConnected => error,
+            result => return result,
+        };
+        for listener in self.listeners {
+            let direct = Member { peer_address: listener.to_string(), ..own.clone() };
+            match self.fetch(&direct, CURRENT).await {
+                Err(error) if error.kind() == io::ErrorKind::NotConnected => {}
+                result => return result,
+            }
+        }
+        Err(failure)
+    }
+
     async fn has_same_hash(&self, member: &Member, own: &EtcdHash) -> io::Result<bool> {
         self.check_elsewhere(member).await?;
         // etcd refuses the number of the revision at which it has compacted, even if that is its current one.
@@ -138,7 +162,8 @@ impl Peers<'_> {
     async fn check_elsewhere(&self, member: &Member) -> io::Result<()> {
         // The request reports a name without an address.
         let targets = remex_tls::dns::resolve(&member.peer_address).await.unwrap_or_default();
-        if !targets.iter().any(|target| leads_to(*target, self.listen)) {
+        let is_own = |target: &SocketAddr| self.listeners.iter().any(|own| leads_to(*target, *own));
+        if !targets.iter().any(is_own) {
             return Ok(());
         }
         let text = format!(

@@ -11,7 +11,7 @@
 
 use std::fs::{self, Permissions, TryLockError};
 use std::io;
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -25,6 +25,7 @@ use remex_input::text::counted;
 use remex_model::{MemberRole, Revision};
 
 use super::convert::Converter;
+use super::listeners::{can_lead_to, is_in_use};
 use super::progress::Progress;
 use super::{Adoption, DATABASE, FOLDER, Found, SAME_DIRECTORIES, agreement, compare, peer_hashes};
 use crate::Failure;
@@ -66,15 +67,17 @@ struct Run<'a> {
     adoption: &'a Adoption,
     /// The settings with the unfinished data directory.
     node: Config,
+    listeners: &'a [SocketAddr],
     accepts_account_loss: bool,
     progress: Progress,
 }
 
 impl Adoption {
-    /// Describes what a start would do, or returns its error.
+    /// Describes what a start would do, or returns its error. `listeners` are all peer ports of the node.
     pub fn rehearse(
         &self,
         node: &Config,
+        listeners: &[SocketAddr],
         accepts_account_loss: bool,
         kind: Rehearsal,
         progress: Progress,
@@ -90,7 +93,7 @@ impl Adoption {
         self.check_vacant()?;
         self.check_volume()?;
         let node = self.first_config(node);
-        let run = Run { adoption: self, node, accepts_account_loss, progress };
+        let run = Run { adoption: self, node, listeners, accepts_account_loss, progress };
         match kind {
             Rehearsal::Check => run.check(),
             Rehearsal::Prepare => run.prepare(),
@@ -228,15 +231,17 @@ impl Run<'_> {
             Err(TryLockError::WouldBlock) => true,
             Err(TryLockError::Error(error)) => return Err(adoption.unreadable(error)),
         };
-        let Found { origin, state, loss, .. } =
+        let Found { origin, state, losses, has_peer_tls, .. } =
             if is_running { self.read_running(folder, failed)? } else { adoption.read()? };
         adoption.check_current(&origin)?;
         // Unlike the swap, a rehearsal needs the data on every member, because any of them may have the newest log later.
         let etcd = state?;
-        let mut lines = describe_members(&origin, self.node.peer_listen);
-        if let Some(loss) = loss {
-            lines.push(loss.to_owned());
+        if has_peer_tls && self.node.security.tls.is_none() && origin.members.len() > 1 {
+            let cause = "the members use TLS for each other, but this node would not";
+            return Err(adoption.refuse(cause).remedy("use the same peer options as etcd"));
         }
+        let mut lines = describe_members(&origin, self.listeners);
+        lines.extend(losses.into_iter().map(str::to_owned));
         if etcd.needs_authentication() {
             lines.push(STRICTER_ACCESS.to_owned());
         }
@@ -259,11 +264,22 @@ impl Run<'_> {
             ]);
         }
         if origin.members.len() == 1 {
-            return Ok(vec!["etcd has no other member to compare the data with".to_owned()]);
+            return Ok(vec![
+                "the new cluster has no other member to compare the data with".to_owned(),
+            ]);
         }
-        self.check_peer_port(origin)?;
-        let compared = peer_hashes::compare(origin, &self.node, &self.progress);
+        let compared = peer_hashes::compare(origin, &self.node, self.listeners, &self.progress);
         let mut report = compared.map_err(|error| self.adoption.not_converted(&error))?;
+        if let Some(address) = &report.abandoned_address {
+            let listen = self.node.peer_listen;
+            let cause = format!(
+                "the other members connect to {address}, but this node would listen on {listen}"
+            );
+            return Err(self
+                .adoption
+                .refuse(cause)
+                .remedy("use the same --listen-peer-urls as etcd"));
+        }
         if !report.unreachable.is_empty() {
             return Err(self.adoption.refuse(report.unreachable.join(", and ")).remedy(
                 "the swap needs every voter at its first peer URL, so start that member, or check \
@@ -281,24 +297,6 @@ impl Run<'_> {
             .lines
             .push("only the swap will compare the leases and accounts of the members".to_owned());
         Ok(report.lines)
-    }
-
-    /// Fails if the running etcd listens on the port of its peer URL, and not on that of the options. Different ports alone prove
-    /// nothing, because a proxy or NAT may lead from one to the other.
-    fn check_peer_port(&self, origin: &Origin) -> Result<(), Failure> {
-        let own = origin.members.iter().find(|(member, _)| member.id == origin.id);
-        let parts = own.and_then(|(member, _)| member.peer_address.rsplit_once(':'));
-        let Some(port) = parts.and_then(|(_, port)| port.parse::<u16>().ok()) else {
-            return Ok(());
-        };
-        let listen = self.node.peer_listen;
-        if port == listen.port() || is_in_use(listen) || !is_in_use((listen.ip(), port).into()) {
-            return Ok(());
-        }
-        let cause = format!(
-            "the other members connect to the port {port}, but this node would listen on {listen}"
-        );
-        Err(self.adoption.refuse(cause).remedy("use the same --listen-peer-urls as etcd"))
     }
 
     /// Reads the files of a running etcd, in up to [`ATTEMPTS`] attempts.
@@ -403,10 +401,6 @@ impl Run<'_> {
     }
 }
 
-fn is_in_use(address: SocketAddr) -> bool {
-    TcpListener::bind(address).is_err_and(|error| error.kind() == io::ErrorKind::AddrInUse)
-}
-
 fn describe_result(conversion: &Conversion, etcd: &EtcdSnapshot) -> String {
     let (tables, membership) = conversion.read_tables();
     // Clients cannot read before etcd's compaction, even if the conversion has older revisions.
@@ -426,14 +420,15 @@ fn describe_result(conversion: &Conversion, etcd: &EtcdSnapshot) -> String {
 }
 
 /// Describes this member, and the voters for which the swap will wait.
-fn describe_members(origin: &Origin, peer_listen: SocketAddr) -> Vec<String> {
+fn describe_members(origin: &Origin, listeners: &[SocketAddr]) -> Vec<String> {
     let Origin { id, cluster, members, .. } = origin;
     let mut lines = vec![format!("this node will be the member {id} of the cluster {cluster}")];
     for (member, role) in members {
-        if member.id == *id && !can_lead_to(&member.peer_address, peer_listen) {
+        let is_reached = |listener: &SocketAddr| can_lead_to(&member.peer_address, *listener);
+        if member.id == *id && !listeners.iter().any(is_reached) {
             lines.push(format!(
-                "warning: the others will connect to {}, but --listen-peer-urls begins with {peer_listen}; \
-                 the swap waits until that address leads here",
+                "warning: other members will connect to {}, which is not in --listen-peer-urls; \
+                 they wait until that address leads here",
                 member.peer_address
             ));
         }
@@ -451,14 +446,4 @@ fn describe_members(origin: &Origin, peer_listen: SocketAddr) -> Vec<String> {
         });
     }
     lines
-}
-
-/// Returns whether a connection to an advertised address can reach a listener without a proxy.
-fn can_lead_to(address: &str, listen: SocketAddr) -> bool {
-    let is_loopback = match address.parse::<SocketAddr>() {
-        Ok(target) => target.ip().is_loopback(),
-        Err(_) => address.starts_with("localhost:"),
-    };
-    let has_port = address.ends_with(&format!(":{}", listen.port()));
-    has_port && (is_loopback || !listen.ip().is_loopback())
 }

@@ -87,7 +87,7 @@ impl<'a> Swap<'a> {
         found: Found,
         accepts_account_loss: bool,
     ) -> Result<Self, Failure> {
-        let Found { origin, state, summary, loss } = found;
+        let Found { origin, state, summary, losses, .. } = found;
         let state = match state {
             Err(failure) if origin.members.len() == 1 => return Err(failure),
             state => state,
@@ -95,7 +95,7 @@ impl<'a> Swap<'a> {
         if let Err(reason) = &state {
             tracing::warn!(target: LOG_TARGET, %reason, "this member cannot read its data, so the swap needs a majority of the others");
         }
-        if let Some(loss) = loss {
+        for loss in losses {
             tracing::warn!(target: LOG_TARGET, "{loss}");
         }
         // Every member checks the accounts, so that the first swapped one refuses while the others still have a quorum in etcd.

@@ -31,7 +31,9 @@ pub fn read_with_log(database: &Path) -> Result<Option<EtcdSnapshot>, Failure> {
     let Some(path) = path.ok().filter(|path| path.ends_with(DATABASE)) else { return Ok(None) };
     let Some(data_dir) = path.ancestors().nth(3) else { return Ok(None) };
     if Contents::of(data_dir)? == Contents::Adopted || lookup::is_file(&data_dir.join(GUARD))? {
-        return Err(refuse(&"it lacks all writes since Remex adopted it"));
+        return Err(refuse(
+            &"it lacks all writes since Remex adopted it, as the folder remex or the file proxy shows",
+        ));
     }
     let file = File::open(&path).map_err(|error| refuse(&error))?;
     // A file system without locks has no running etcd either.
@@ -44,7 +46,7 @@ pub fn read_with_log(database: &Path) -> Result<Option<EtcdSnapshot>, Failure> {
     }
     let member = EtcdMember::read(&path, &log_dir).map_err(|error| refuse(&error))?;
     if member.is_removed() {
-        return Err(refuse(&"this member was removed, so it lacks all later writes"));
+        return Err(refuse(&"its log has the removal of this member, so it may lack later writes"));
     }
     let mut snapshot = member.read_state().map_err(|error| refuse(&error))?;
     if member.members.len() > 1 {

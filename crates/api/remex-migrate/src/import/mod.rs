@@ -36,8 +36,8 @@ use self::follower::Follower;
 pub use self::kept::KeptAccounts;
 pub use self::link::{Credentials, Link};
 use self::link::{RETRY_PAUSE, in_time};
-pub(crate) use self::member::DataSummary;
 pub use self::member::EtcdMember;
+pub(crate) use self::member::{DataSummary, SHORT_LOG};
 pub use self::mirror::in_node::{NodeImporter, ProgressLog};
 pub use self::mirror::{Mirror, Start};
 pub use self::snapshot::EtcdSnapshot;
@@ -123,6 +123,8 @@ pub enum Progress {
     Gap { last: i64, next: i64 },
     /// It has repeated etcd's changes up to a revision, but under other numbers.
     WithoutHistory { revision: i64 },
+    /// etcd has changed keys after the last revision that the import copies.
+    LaterWrites { after: i64 },
     /// It cannot continue for this reason, and retries.
     Waiting(String),
 }
@@ -237,6 +239,9 @@ impl EtcdSnapshot {
         let mut warnings = Vec::new();
         if let Some((term, index)) = self.uncompared_log_end {
             warnings.push(format!("the log of this member ends in term {term} at index {index}; its data is outdated or wrong if another member has a higher term, or the same term and a higher index"));
+        }
+        if self.has_short_log {
+            warnings.push(SHORT_LOG.to_owned());
         }
         // This is no error, because a snapshot of a healthy member is the remedy for the alarm.
         if self.has_corruption_alarm {

@@ -70,9 +70,10 @@ pub(super) fn rehearse(
     kind: Rehearsal,
 ) -> Result<Vec<String>, Failure> {
     let accepts_account_loss = etcd.accepts_account_loss;
+    let listeners: Vec<_> = etcd.peers.iter().map(|url| url.address).collect();
     until_stopped(|is_canceled| {
         let progress = Progress::new(output::note, is_canceled);
-        Ok(adoption.rehearse(node, accepts_account_loss, kind, progress)?)
+        Ok(adoption.rehearse(node, &listeners, accepts_account_loss, kind, progress)?)
     })
 }
 

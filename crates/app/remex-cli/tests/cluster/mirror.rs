@@ -1,10 +1,11 @@
 //! `remex import --mirror`, `--follow` after a restart, and `remex serve --mirror`.
 
-use std::io::{self, Read};
+use std::io::{self, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::thread;
 
 use remex_testkit::cluster::{Logs, Node, Process, TEST_TIMEOUT, new_command};
+use remex_testkit::http::HttpClient;
 use remex_testkit::wait;
 use rustix::process::Signal;
 use serde_json::Value;
@@ -367,4 +368,41 @@ fn only_a_large_backlog_becomes_a_gap() {
     assert_eq!(catch_up_after(35), Some(0.0), "the first copy");
     assert_eq!(catch_up_after(18), Some(0.0), "only the database is large");
     assert_eq!(catch_up_after(45), Some(1.0));
+}
+
+#[test]
+fn mirror_of_itself_is_not_in_sync() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    let _importer = import(node.address(), node, "--mirror");
+    wait::until("the problem", || mirror_of(node).to_string().contains("this mirror itself"));
+    assert_ne!(mirror_of(node)["state"], "in_sync");
+}
+
+#[test]
+#[ignore = "needs etcd and etcdctl"]
+fn follow_warns_about_a_client_that_still_writes() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    let etcd = Etcd::start(cluster.directory(), "etcd");
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let mut importer = import(listener.local_addr().unwrap(), node, "--follow");
+    let client = listener.accept().unwrap().0;
+    let server = TcpStream::connect(etcd.address).unwrap();
+    let mut responses = server.try_clone().unwrap();
+    let mut to_client = client.try_clone().unwrap();
+    thread::spawn(move || io::copy(&mut responses, &mut to_client));
+    // A put precedes each request of the import, so the result does not depend on timing.
+    let mut writer = HttpClient::new(etcd.address, TEST_TIMEOUT);
+    thread::spawn(move || {
+        let mut bytes = [0; 4096];
+        while let Ok(length @ 1..) = (&client).read(&mut bytes) {
+            writer.request("POST", "/v3/kv/put", &[], br#"{"key":"YQ=="}"#).ok();
+            (&server).write_all(&bytes[..length]).ok();
+        }
+    });
+    wait::until("the copy", || importer.logs().stderr().unwrap().contains("Following etcd"));
+    importer.signal(Signal::TERM).unwrap();
+    assert!(importer.wait_exit(TEST_TIMEOUT).unwrap().success(), "{}", importer.logs().tail());
+    assert!(importer.logs().stderr().unwrap().contains("a client still writes to etcd"));
 }

@@ -231,7 +231,7 @@ fn write_filler_keys(node: &Node) {
 const FILLER_KEYS: usize = 500;
 
 /// Copies a directory with its content.
-fn copy_folder(from: &Path, to: &Path) {
+pub(crate) fn copy_folder(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
     for entry in fs::read_dir(from).unwrap() {
         let entry = entry.unwrap();

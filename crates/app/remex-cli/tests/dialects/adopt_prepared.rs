@@ -289,7 +289,7 @@ fn requests_about_accounts_without_an_effect_block_no_step() {
 fn wrong_port_or_directory_shows_before_the_swap() {
     let mut members = Members::start(1, "");
     let checked = members.rehearse(0, "--check --listen-peer-urls=http://127.0.0.1:1");
-    assert!(checked.stdout.contains(":1; the swap waits"), "{checked:?}");
+    assert!(checked.stdout.contains("is not in --listen-peer-urls"), "{checked:?}");
 
     members.kill(0);
     let busy = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -308,11 +308,53 @@ fn wrong_port_or_directory_shows_before_the_swap() {
 
 #[test]
 #[ignore = "needs etcd"]
-fn preparation_fails_with_another_peer_port_than_that_of_etcd() {
+fn preparation_needs_the_peer_address_of_etcd_among_its_listeners() {
     let members = Members::start(2, "");
-    let refused = members.rehearse(0, "--prepare --listen-peer-urls=http://127.0.0.1:1");
-    assert_ne!(refused.code, Some(0));
-    assert!(format!("{refused:?}").contains("would listen on 127.0.0.1:1"), "{refused:?}");
+    let right = members.addresses[0][1];
+    for wrong in ["127.0.0.1:1".to_owned(), format!("127.0.0.2:{}", right.port())] {
+        let refused = members.rehearse(0, &format!("--prepare --listen-peer-urls=http://{wrong}"));
+        assert_ne!(refused.code, Some(0));
+        assert!(refused.stdout.contains(&format!("would listen on {wrong}")), "{refused:?}");
+    }
+    let option = format!("--check --listen-peer-urls=http://127.0.0.1:1,http://{right}");
+    let checked = members.rehearse(0, &option);
+    assert!(checked.stdout.contains("Remex will adopt"), "{checked:?}");
+    assert!(!checked.stdout.contains("is not in --listen-peer-urls"), "{checked:?}");
+}
+
+#[test]
+#[ignore = "needs etcd"]
+fn preparation_needs_no_route_to_the_own_peer_url_but_needs_its_tls() {
+    let members = Members::start(1, "");
+    let id = members.read(0, "")["header"]["member_id"].as_u64().unwrap();
+    // A learner makes this a cluster without taking part in its quorum.
+    members.etcdctl(0, "member add late --learner --peer-urls=http://127.0.0.1:2");
+    for (scheme, expected) in [("http", "Remex will adopt"), ("https", "the members use TLS")] {
+        members.etcdctl(0, &format!("member update {id:x} --peer-urls={scheme}://127.0.0.1:1"));
+        let checked = members.rehearse(0, "--check");
+        assert!(checked.stdout.contains(expected), "{checked:?}");
+    }
+}
+
+#[test]
+#[ignore = "needs etcd"]
+fn old_copy_of_the_log_and_linked_folder_show_before_the_swap() {
+    let mut members = Members::start(1, "");
+    members.read(0, "");
+    crate::cluster::copy_folder(&members.path("n0/member/wal"), &members.path("old"));
+    members.write(0, &["put /a 1"]);
+    members.commit(0);
+    members.kill(0);
+    let warning = "ends before its database";
+    assert!(!members.rehearse(0, "--check").stdout.contains(warning));
+    crate::cluster::copy_folder(&members.path("old"), &members.path("n0/member/wal"));
+    assert!(members.rehearse(0, "--check").stdout.contains(warning));
+    let preview = members.sandbox.run(&["import", "n0", "--data-dir", "new", "--dry-run"]);
+    assert!(preview.stderr.contains(warning), "{preview:?}");
+
+    fs::create_dir(members.path("disk")).unwrap();
+    std::os::unix::fs::symlink(members.path("disk"), members.path("n0/remex")).unwrap();
+    assert!(members.rehearse(0, "--prepare").stdout.contains("is a link or a mount point"));
 }
 
 #[test]

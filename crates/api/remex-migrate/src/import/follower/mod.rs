@@ -31,6 +31,9 @@ use super::{Error, Progress, download};
 /// Longest pause after a failure that needs an operator.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 
+/// How long an import looks for clients that still write to etcd. This adds to the pause of the switch.
+const QUIET_TIME: Duration = Duration::from_millis(500);
+
 /// The cluster of Remex that gets the changes.
 pub(super) trait Destination: Sized {
     fn link(&mut self) -> &mut Link;
@@ -137,7 +140,22 @@ impl<'a, D: Destination> Follower<'a, D> {
         {
             changes = Box::pin(D::copy_again(self, oldest)).await?;
         }
-        self.refresh_accounts().await
+        self.refresh_accounts().await?;
+        if self.destination.has_operator() {
+            self.report_later_writes().await;
+        }
+        Ok(())
+    }
+
+    /// A later write is no error, because the leases of stopped clients expire, which also creates revisions.
+    async fn report_later_writes(&mut self) {
+        sleep(QUIET_TIME).await;
+        let after = self.destination.position();
+        // etcd has confirmed this revision, so it may be stopped by now.
+        let header = self.request(source::read_header).await;
+        if header.is_ok_and(|header| header.revision > after) {
+            self.show(Progress::LaterWrites { after });
+        }
     }
 
     /// Prepares the next attempt, and returns whether it may succeed without an operator.

@@ -43,6 +43,10 @@ use super::EtcdSnapshot;
 use super::bolt::{Database, damaged, decode};
 use super::snapshot::StorageVersion;
 
+/// This is no error, because etcd can apply a committed entry before it has written that entry to its own log.
+pub(crate) const SHORT_LOG: &str = "the log of etcd ends before its database, so it may be an old \
+    copy without the last writes; check whether etcd uses another --wal-dir";
+
 /// What a member of etcd knows at the end of its log.
 #[derive(Debug)]
 pub struct EtcdMember {
@@ -133,6 +137,11 @@ impl EtcdMember {
         self.members.iter().all(|(listed, _)| listed.id != self.id)
     }
 
+    /// Returns whether the other members use TLS to connect to this one.
+    pub(crate) fn has_peer_tls(&self) -> io::Result<bool> {
+        cluster::has_peer_tls(&self.log, &self.stored_members, snapshot_folder(&self.database))
+    }
+
     /// Returns whether the member may have keys of the API v2, which [`EtcdMember::read_state`] leaves out.
     pub fn has_old_keys(&self) -> io::Result<bool> {
         cluster::has_old_keys(&self.log, &self.stored_members, snapshot_folder(&self.database))
@@ -146,6 +155,7 @@ impl EtcdMember {
     pub fn read_state(&self) -> io::Result<EtcdSnapshot> {
         let file = self.file.try_clone().map_err(in_file(&self.database))?;
         let mut state = EtcdSnapshot::read(file).map_err(in_file(&self.database))?;
+        state.has_short_log = self.log.last.index < self.applied.get();
         let mut replay = Replay::new(&mut state, self.alarms.clone());
         replay.skips_unknown = self.skips_unknown;
         // Early versions of 3.5 can claim an entry whose changes they have not stored. The database does not tell

@@ -1,6 +1,8 @@
 //! Brings a mirror to a revision from which a watch can continue.
 
-use remex_etcd::Status;
+use remex_etcd::proto::MirrorRequest;
+use remex_etcd::proto::method::MIRROR;
+use remex_etcd::{Code, Status};
 
 use super::copy::KeyCopy;
 use super::{MirrorFollower, backlog};
@@ -27,6 +29,7 @@ pub(super) async fn resume(follower: &mut MirrorFollower<'_>) -> Result<ChangeSt
     // The claim discards the parts of a revision, and the writes of the last attempt that are still on their way.
     store.claim(0).await?;
     follower.leases.known = source::list_leases(&mut store.link).await.map_err(Error::Target)?;
+    check_other_cluster(follower).await?;
     let checked = check_source(follower).await?;
 
     if let Some(copy) = take_interrupted_copy(follower).await? {
@@ -52,6 +55,21 @@ pub(super) async fn resume(follower: &mut MirrorFollower<'_>) -> Result<ChangeSt
         .request(async |source| in_time(&source.traffic, read_oldest(&mut changes)).await)
         .await?;
     fill_gap(follower, oldest).await
+}
+
+/// Fails if the source is the mirror itself, which would always seem to be in sync.
+async fn check_other_cluster(follower: &mut MirrorFollower<'_>) -> Result<(), Error> {
+    // The cluster id proves nothing, because `remex as etcd` can have that of an etcd. The id of an importer is random.
+    let request = MirrorRequest::default();
+    match follower.request(async |source| source.call_once(MIRROR, &request).await).await {
+        Ok(source) if source.importer == follower.destination.state.importer => {
+            let cause = "its URL leads to this mirror itself";
+            Err(Error::Source(Status::fixed(Code::FailedPrecondition, cause)))
+        }
+        // etcd has no such request, and Remex allows it only for root.
+        Err(Error::Source(status)) if !follower.source.is_temporary(&status) => Ok(()),
+        response => response.map(drop),
+    }
 }
 
 /// Returns the copy of the last attempt, unless a new one must replace it.

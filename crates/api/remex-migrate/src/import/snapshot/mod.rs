@@ -131,6 +131,8 @@ pub struct EtcdSnapshot {
     pub(super) has_corruption_alarm: bool,
     /// The end of the log, if the data is from one member of several that were not asked.
     pub(super) uncompared_log_end: Option<(Term, Index)>,
+    /// Whether it was read with a log that ends before the database.
+    pub(crate) has_short_log: bool,
 }
 
 impl EtcdSnapshot {
@@ -198,6 +200,7 @@ impl EtcdSnapshot {
             accounts: Accounts::default(),
             has_corruption_alarm: false,
             uncompared_log_end: None,
+            has_short_log: false,
         }
     }
 

@@ -54,6 +54,19 @@ pub(super) fn find_members(
     stored: &StoredMembers,
     folder: &Path,
 ) -> io::Result<Vec<(Member, MemberRole)>> {
+    replay(log, stored, folder)?.list()
+}
+
+/// Returns whether the first peer URL of the log's owner has TLS.
+pub(super) fn has_peer_tls(log: &Log, stored: &StoredMembers, folder: &Path) -> io::Result<bool> {
+    let cluster = replay(log, stored, folder)?;
+    let own = cluster.described.get(&log.owner.member);
+    let url = own.and_then(|own| own.peer_urls.first());
+    Ok(url.is_some_and(|url| url.starts_with("https:")))
+}
+
+/// Returns the cluster at the end of the log.
+fn replay(log: &Log, stored: &StoredMembers, folder: &Path) -> io::Result<Cluster> {
     let snapshot = find_start(log, stored, folder)?;
     let snapshot_index = snapshot.index;
     let mut cluster = Cluster::new(snapshot, list_admitted(log, &stored.rows));
@@ -68,7 +81,7 @@ pub(super) fn find_members(
     for (&id, row) in &stored.rows {
         cluster.fill_in_name(id, Description::of(row));
     }
-    cluster.list()
+    Ok(cluster)
 }
 
 /// Returns the ids that were certainly members at some time: they have a row in the bucket, or have published at a start.

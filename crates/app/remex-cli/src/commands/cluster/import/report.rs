@@ -97,6 +97,13 @@ impl<'a> Reporter<'a> {
                     format!("The history has a gap between the revisions {last} and {next}.");
                 return self.interrupt(&text);
             }
+            Progress::LaterWrites { after } => {
+                let text = format!(
+                    "warning: etcd has changes after the revision {after}, which Remex lacks; a \
+                     client still writes to etcd, or a lease has expired"
+                );
+                return self.bar.suspend(|| output::note_line(&text));
+            }
             _ => return,
         };
         if !self.bar.is_hidden() {

@@ -49,7 +49,7 @@ fn read_etcd(path: &Path) -> Result<EtcdSnapshot, Failure> {
     if !snapshot.has_checksum() {
         output::note_line(&format!(
             "warning: {name} is a database without its log, so it lacks the last writes unless etcd \
-             has stopped cleanly"
+             has stopped cleanly, and more if this member was behind, removed or adopted"
         ));
     }
     Ok(snapshot)

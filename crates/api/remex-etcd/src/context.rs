@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use remex_model::auth::{Need, Verb};
 use remex_model::{Admin, AlarmKind, Caller, Consistency, ErrorCode, Key, RefusalCause, Revision};
@@ -16,6 +16,9 @@ use crate::proto::ResponseHeader;
 use crate::rpc_metrics::Started;
 use crate::space;
 use crate::status::{Code, Status};
+
+/// How long a request waits to learn whether an alarm is still raised.
+const ALARM_CHECK_MAX: Duration = Duration::from_secs(1);
 
 /// One request, or one stream.
 #[derive(Debug)]
@@ -137,6 +140,18 @@ impl Context {
         self.admin().maintenance().compaction_mark.unwrap_or_default()
     }
 
+    /// Returns whether an alarm is raised. The operator may just have disarmed it through another member, so this catches up first.
+    pub(crate) async fn has_alarm(&self, kind: AlarmKind) -> bool {
+        let is_raised = || self.admin().maintenance().has_alarm(kind);
+        if !is_raised() {
+            return false;
+        }
+        // Without a quorum, the client still learns of the alarm.
+        let catching_up = Box::pin(self.catch_up(Consistency::Linearizable));
+        drop(Box::pin(tokio::time::timeout(ALARM_CHECK_MAX, catching_up)).await);
+        is_raised()
+    }
+
     /// Refuses a request that adds keys or leases while the alarm `NOSPACE` is raised. Raises the alarm if the keys would
     /// exceed the quota with `bytes` more, and if the caller may write the `keys` of the request.
     pub(crate) async fn check_space(
@@ -144,13 +159,8 @@ impl Context {
         bytes: usize,
         keys: impl FnOnce() -> Vec<Key>,
     ) -> Result<(), Status> {
-        let admin = self.admin();
-        if admin.maintenance().has_alarm(AlarmKind::NoSpace) {
-            // The operator may just have disarmed it through another member.
-            Box::pin(self.catch_up(Consistency::Linearizable)).await?;
-            if admin.maintenance().has_alarm(AlarmKind::NoSpace) {
-                return Err(Status::NO_SPACE);
-            }
+        if self.has_alarm(AlarmKind::NoSpace).await {
+            return Err(Status::NO_SPACE);
         }
         if space::fits(&self.api, bytes) {
             return Ok(());

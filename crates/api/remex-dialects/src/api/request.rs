@@ -104,10 +104,9 @@ pub(crate) async fn get(
     let get = Get { key, options: ReadOptions::default() };
     // In the imitated systems, the leader applies each write first, so their users read there to get the newest value.
     if consistency == Consistency::Stale && call.service().may_lag_as_leader() {
-        let attempt = call.restarted_with(CATCH_UP_MAX);
-        if let Ok(found) = attempt.get(get.clone(), Consistency::Linearizable).await {
-            return Ok(found);
-        }
+        // This read only lets the node catch up. The next one counts for the quotas, and reports any error.
+        let attempt = call.restarted_with(CATCH_UP_MAX).with_follow_up(true);
+        drop(attempt.get(get.clone(), Consistency::Linearizable).await);
     }
     call.get(get, consistency).await
 }

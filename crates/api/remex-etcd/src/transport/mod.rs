@@ -102,7 +102,7 @@ async fn admit(context: &Context, rpc: &Rpc, needs_leader: bool) -> Result<(), S
         }
         context.api.logins.touch(&context.call, users);
     }
-    if rpc.changes_data && context.admin().maintenance().has_alarm(AlarmKind::Corrupt) {
+    if rpc.changes_data && context.has_alarm(AlarmKind::Corrupt).await {
         return Err(Status::CORRUPT);
     }
     Ok(())

@@ -26,6 +26,12 @@ fn leader_catches_up_for_default_reads_revisions_and_imitated_systems() {
     assert_eq!(get(leader, "k"), "111");
     put(follower, "k", "222");
     assert_eq!(leader.get("/v1/kv/k?rev=3&consistency=stale").unwrap().text(), "222");
+    put(follower, "k", "in the history");
+    let history = leader.get("/v1/history/k?to=4&consistency=stale").unwrap().text();
+    assert!(history.contains("in the history"), "{history}");
+    put(follower, "k", "in the diff");
+    let diff = leader.get("/v1/diff?key=k&to=5&consistency=stale").unwrap().text();
+    assert!(diff.contains("in the diff"), "{diff}");
 
     let began = Instant::now();
     put(follower, "k", "333");

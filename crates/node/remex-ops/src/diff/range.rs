@@ -82,7 +82,16 @@ impl Comparison {
             let options = ReadOptions { min_revision: None, at };
             List { range: range.clone(), limit: 1, keys_only: true, options, ..List::default() }
         };
-        let newest = call.list(probe(None), consistency).await?.revision;
+        let mut newest = call.list(probe(None), consistency).await?.revision;
+        for moment in [from, to] {
+            // A read at a revision lets a lagging node catch up. If it fails, `resolve` reports the revision.
+            if let Some(Moment::Revision(named)) = moment
+                && named > newest.get()
+                && follow_up.list(probe(Some(Revision(named))), Consistency::Stale).await.is_ok()
+            {
+                newest = Revision(named);
+            }
+        }
         let resolve = |moment| resolve_up_to(newest, call, &range, moment);
         let mut last = newest;
         if let Some(to) = to {

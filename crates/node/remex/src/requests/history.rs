@@ -29,6 +29,7 @@ impl RequestHandler {
         let range = request.range.clone();
         let need = Need::Range(Verb::Read, &range);
         self.admit(context, need).await?;
+        self.catch_up_to(context, request.start.as_ref().map(|start| start.revision)).await;
         let replica = self.wait_readable(context, None).await?;
         let until = Instant::now() + SEARCH_TIME_MAX.min(remaining_time(context)? / 2);
         let page = replica.read_in_thread(move |replica| {

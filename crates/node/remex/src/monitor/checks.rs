@@ -61,7 +61,7 @@ impl Check {
             Self::Mirror => ("mirror", "the mirror follows etcd"),
             Self::Swap => ("swap", "etcd's members had equal keys, history, leases and accounts"),
             Self::Timeouts => ("timeouts", "the timeouts are long enough for the round trips"),
-            Self::Leaders => ("leaders", "all preferred leaders are voters"),
+            Self::Leaders => ("leaders", "all preferred leaders are connected voters"),
         }
     }
 

@@ -1,10 +1,11 @@
-//! Finds the entries of the setting `preferred-leaders` that name no voter.
+//! Finds the entries of the setting `preferred-leaders` that cannot lead.
 
 use remex_input::shell::quoted;
 use remex_model::{ClusterView, MemberRole, PreferredLeaders};
 
 use super::checks::{Check, member_command};
 use super::observation::Examination;
+use crate::peers::cluster::Cluster;
 use crate::requests::context::NodeContext;
 
 pub(super) fn examine(node: &NodeContext, view: &ClusterView, examination: &mut Examination) {
@@ -13,6 +14,9 @@ pub(super) fn examine(node: &NodeContext, view: &ClusterView, examination: &mut 
     if setting.is_empty() || node.requests.ready_replica().is_none() {
         examination.checks.retain(|check| check.name != Check::Leaders.name());
         return;
+    }
+    if let Some(replica) = node.requests.ready_replica() {
+        examine_links(&replica.cluster, &setting, examination);
     }
     let find = |entry: &str| {
         view.members.iter().find(|it| PreferredLeaders::matches(entry, it.id, &it.name))
@@ -36,6 +40,32 @@ pub(super) fn examine(node: &NodeContext, view: &ClusterView, examination: &mut 
         let title = format!("The preferred leader {entry} is not a voter");
         examination.public.push(Check::Leaders.finding(
             "preferred_not_voter",
+            None,
+            title,
+            detail,
+            fix,
+        ));
+    }
+}
+
+/// Reports the broken links that keep the leadership from returning.
+fn examine_links(cluster: &Cluster, setting: &PreferredLeaders, examination: &mut Examination) {
+    let preferred = cluster.preferred_voters(setting);
+    let needs_return = cluster.leader().is_some_and(|leader| !preferred.contains(&leader));
+    if !needs_return || !cluster.has_observed_peers() {
+        return;
+    }
+    // A voter that is not healthy has a finding of its own.
+    for id in preferred.into_iter().filter(|id| cluster.is_healthy(*id)) {
+        let Some(other) = cluster.find_cut_off(id) else { continue };
+        let name = cluster.name(id);
+        let other = cluster.name(other);
+        let title = format!("The preferred leader {name} has no contact with {other}");
+        let detail = "The leadership does not return, because that would cut off a member. Check \
+            the network between their peer addresses, which this command shows:";
+        let fix = "remex cluster members";
+        examination.public.push(Check::Leaders.finding(
+            "preferred_cut_off",
             None,
             title,
             detail,

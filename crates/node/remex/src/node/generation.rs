@@ -304,6 +304,7 @@ fn output_handler(
         fetcher,
         snapshot_dir: node_context.snapshot_dir.clone(),
         measurements: Arc::clone(measurements),
+        election_timeout: Duration::from_millis(node_context.config.election_timeout_ms),
         leadership: Leadership::default(),
         last_leader: None,
         has_logged_full_disk: false,

@@ -97,6 +97,8 @@ pub(crate) struct PublishedStatus {
     free_space: FreeSpace,
     /// When the running write of the log began.
     pub(crate) log_busy_since: Mutex<Option<Instant>>,
+    /// How long the last sync of the log took.
+    pub(crate) last_sync: Mutex<Duration>,
 }
 
 /// Free disk space in bytes. The default is unlimited, until the space is measured for the first time.

@@ -157,6 +157,7 @@ impl TimedWriter {
     }
 
     fn record(&mut self, took: Duration) {
+        *lock(&self.status.last_sync) = took;
         self.measurements.log_sync.record(took);
         self.measurements.disk.log_sync.record(took);
         self.measurements.traffic.record_sync(took);

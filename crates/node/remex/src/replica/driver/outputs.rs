@@ -79,6 +79,7 @@ pub(crate) struct OutputHandler {
     pub(crate) fetcher: Arc<SnapshotFetcher>,
     pub(crate) snapshot_dir: SnapshotDir,
     pub(crate) measurements: Arc<Measurements>,
+    pub(crate) election_timeout: Duration,
     /// Role, term and leader, as they were last published.
     pub(crate) leadership: Leadership,
     /// The last known leader. It stays during an election.
@@ -362,7 +363,7 @@ impl OutputHandler {
 
     fn return_to_preferred_leader(&self, core: &Core, now: Instant) {
         self.cluster.observe_voters(&self.limits.preferred_leaders.load(), now);
-        if let Some(successor) = self.cluster.begin_return(core, now) {
+        if let Some(successor) = self.cluster.begin_return(core, self.election_timeout, now) {
             self.inbox.push(Input::TransferLeadership { to: Some(successor) });
         }
     }

@@ -55,7 +55,12 @@ impl Cluster {
         let round_trips =
             peers.keys().filter_map(|id| Some((*id, self.measured_by(local, *id)?))).collect();
         let backoffs = lock(&self.returns).backoffs();
-        PlacementReport { is_stopping: self.is_stopping(local), round_trips, backoffs }
+        PlacementReport {
+            is_stopping: self.is_stopping(local),
+            last_sync: self.last_sync(local),
+            round_trips,
+            backoffs,
+        }
     }
 
     pub(crate) fn receive_placement(&self, peer: &Peer, report: PlacementReport) {
@@ -74,6 +79,13 @@ impl Cluster {
             return self.status.read(|values| values.is_stopping);
         }
         self.peers().get(&id).is_some_and(|peer| lock(&peer.placement).is_stopping)
+    }
+
+    fn last_sync(&self, id: NodeId) -> Duration {
+        if id == self.local_member.id {
+            return *lock(&self.status.last_sync);
+        }
+        self.peers().get(&id).map_or(Duration::ZERO, |peer| lock(&peer.placement).last_sync)
     }
 
     /// Returns the round trip that the member `from` has measured, unless it is outdated.
@@ -114,17 +126,34 @@ impl Cluster {
     }
 
     /// Returns whether nothing is known against a voter as the leader.
-    fn is_healthy(&self, id: NodeId) -> bool {
+    pub(crate) fn is_healthy(&self, id: NodeId) -> bool {
         self.obstacle(id).is_none() && !self.is_stopping(id)
     }
 
-    /// Returns whether a voter has contact with all voters that the leader has. Otherwise, a handover would cut one off.
-    fn reaches_as_far_as_leader(&self, id: NodeId) -> bool {
-        let Some(leader) = self.leader() else { return true };
+    /// Returns a member that has contact with the leader but not with this voter, so that a handover would cut it off.
+    pub(crate) fn find_cut_off(&self, id: NodeId) -> Option<NodeId> {
+        let leader = self.leader()?;
         let hears = |from, to| self.measured_by(from, to).is_some();
         let membership = self.membership();
-        let mut others = membership.voters().filter(|other| *other != id && hears(leader, *other));
-        others.all(|other| hears(id, other) && hears(other, id))
+        let members = membership.members().map(|(member, _)| member.id);
+        let mut others = members.filter(|other| *other != id && hears(leader, *other));
+        others.find(|other| !hears(id, *other) || !hears(*other, id))
+    }
+
+    /// Returns whether some handover would cut off no member.
+    fn has_connected_successor(&self) -> bool {
+        let membership = self.membership();
+        let mut followers = membership.voters().filter(|id| self.leader() != Some(*id));
+        followers.any(|id| self.is_healthy(id) && self.find_cut_off(id).is_none())
+    }
+
+    /// Returns whether a majority would finish an election in time. A leader keeps working on disks that are too slow for that.
+    fn can_elect(&self, election_timeout: Duration) -> bool {
+        let membership = self.membership();
+        // The candidate syncs its vote first, and then the other voters sync theirs.
+        let is_quick =
+            |id: &NodeId| self.is_healthy(*id) && self.last_sync(*id) < election_timeout / 2;
+        membership.voters().filter(is_quick).count() >= majority(membership.voters().count())
     }
 
     /// Returns what the consensus needs to know about a member. A member that would soon hand over again
@@ -132,12 +161,14 @@ impl Cluster {
     pub(crate) fn peer_facts(&self, id: NodeId) -> PeerFacts {
         let has_protocol_0_6 = self.peers().get(&id).is_some_and(|peer| peer.has_protocol_0_6());
         let mut facts = PeerFacts { has_protocol_0_6, ..PeerFacts::default() };
+        let is_connected = self.find_cut_off(id).is_none();
         if self.is_healthy(id)
+            && (is_connected || !self.has_connected_successor())
             && let Some(round_trip) = self.round_trips(id).to_majority
         {
             facts.majority_round_trip_us = Some(micros(round_trip));
             let is_preferred = lock(&self.returns).is_preferred(id, Instant::now());
-            facts.is_preferred = is_preferred && self.reaches_as_far_as_leader(id);
+            facts.is_preferred = is_preferred && is_connected;
         }
         facts
     }
@@ -171,7 +202,7 @@ impl Cluster {
             };
             let could_lead = self.is_healthy(id)
                 && self.round_trips(id).to_majority.is_some()
-                && self.reaches_as_far_as_leader(id);
+                && self.find_cut_off(id).is_none();
             let observed = Observed {
                 is_named: named.contains(&id),
                 leads: self.leader() == Some(id),
@@ -183,7 +214,12 @@ impl Cluster {
     }
 
     /// Returns the preferred leader to which the caller must transfer the leadership now, if there is one.
-    pub(crate) fn begin_return(&self, core: &Core, now: Instant) -> Option<NodeId> {
+    pub(crate) fn begin_return(
+        &self,
+        core: &Core,
+        election_timeout: Duration,
+        now: Instant,
+    ) -> Option<NodeId> {
         // Both may already have begun a transfer, which a second one would abort.
         if core.membership().is_joint() || self.is_stopping(self.local_member.id) {
             return None;
@@ -192,6 +228,9 @@ impl Cluster {
         let successor = core.successor(|member| {
             member.matched >= core.recent_end() && lock(&self.returns).is_due(member.id, now)
         })?;
+        if !self.can_elect(election_timeout) {
+            return None;
+        }
         let next_wait_s = lock(&self.returns).record_attempt(successor, now).as_secs();
         self.vitals_due.notify_one();
         tracing::info!(member = %self.name(successor), next_wait_s, "transferring leadership to a preferred leader");

@@ -1,7 +1,7 @@
 //! The message that follows each status message to a peer of release 0.6 or later. Encoding (little-endian):
 //!
 //! ```text
-//! u8 0xf3, u8 is stopping,
+//! u8 0xf3, u8 is stopping, u64 microseconds of the last sync,
 //! u32 round trips, each: u64 member, u64 microseconds
 //! u32 backoffs, each: u64 member, u64 serial, u8 doublings
 //! ```
@@ -22,6 +22,8 @@ pub(crate) const PLACEMENT_TAG: u8 = 0xf3;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct PlacementReport {
     pub(super) is_stopping: bool,
+    /// How long the last sync of its log took.
+    pub(super) last_sync: Duration,
     /// To each peer with which the sender has contact.
     pub(super) round_trips: BTreeMap<NodeId, Duration>,
     pub(super) backoffs: BTreeMap<NodeId, Backoff>,
@@ -32,6 +34,7 @@ impl PlacementReport {
         let mut encoder = Encoder::new(out);
         encoder.u8(PLACEMENT_TAG);
         encoder.bool(self.is_stopping);
+        encoder.u64(micros(self.last_sync));
         encoder.count(self.round_trips.len());
         for (id, round_trip) in &self.round_trips {
             encoder.u64(id.get());
@@ -50,6 +53,7 @@ impl PlacementReport {
         let mut decoder = Decoder::new(payload);
         decoder.version("placement report", &[PLACEMENT_TAG])?;
         let is_stopping = decoder.bool("is stopping")?;
+        let last_sync = Duration::from_micros(decoder.u64("last sync")?);
         let round_trips: Vec<_> = decoder.list(16, "number of round trips", |decoder| {
             let id = NodeId(decoder.u64("member")?);
             Ok((id, Duration::from_micros(decoder.u64("round trip")?)))
@@ -63,6 +67,7 @@ impl PlacementReport {
         })?;
         Ok(Self {
             is_stopping,
+            last_sync,
             round_trips: round_trips.into_iter().collect(),
             backoffs: backoffs.into_iter().collect(),
         })

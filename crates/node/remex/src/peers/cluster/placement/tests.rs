@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
 use remex_consensus::Marks;
-use remex_model::{ClusterId, DiskUsage, Membership, Term};
+use remex_model::{ClusterId, DiskUsage, MemberChange, Membership, Term};
 use remex_replica::Vitals;
 
 use super::*;
@@ -24,13 +24,17 @@ fn leader() -> Cluster {
     );
     cluster.update(&Arc::new(Membership::initial([1, 2, 3].map(member))));
     cluster.status.update(|values| values.leadership.leader = Some(NodeId(1)));
-    for (peer, ms) in cluster.peers().values().zip([1, 40]) {
-        peer.connect(Direction::Inbound, 1);
-        peer.connect(Direction::Outbound, 1);
-        cluster.record_contact(peer);
-        lock(&peer.round_trips).record(Duration::from_millis(ms), Instant::now());
-    }
+    connect(&cluster, NEAR, 1);
+    connect(&cluster, FAR, 40);
     cluster
+}
+
+fn connect(cluster: &Cluster, id: NodeId, round_trip_ms: u64) {
+    let peer = &cluster.peers()[&id];
+    peer.connect(Direction::Inbound, 1);
+    peer.connect(Direction::Outbound, 1);
+    cluster.record_contact(peer);
+    lock(&peer.round_trips).record(Duration::from_millis(round_trip_ms), Instant::now());
 }
 
 fn receive(cluster: &Cluster, from: NodeId, report: &PlacementReport) {
@@ -81,6 +85,33 @@ fn preferred_voter_gets_the_leadership_unless_it_stops_is_full_or_would_cut_off_
         assert_eq!(cluster.likely_successors(&[NEAR, FAR]), [successor]);
         assert_eq!(lock(&cluster.returns).is_due(FAR, later), successor == FAR);
     }
+}
+
+#[test]
+fn election_needs_a_majority_of_healthy_voters_with_quick_syncs() {
+    let cluster = leader();
+    let timeout = Duration::from_millis(750);
+    receive(&cluster, NEAR, &PlacementReport { last_sync: timeout, ..PlacementReport::default() });
+    assert!(cluster.can_elect(timeout));
+    receive(&cluster, FAR, &PlacementReport { is_stopping: true, ..PlacementReport::default() });
+    assert!(!cluster.can_elect(timeout));
+    receive(&cluster, NEAR, &PlacementReport::default());
+    assert!(cluster.can_elect(timeout));
+}
+
+#[test]
+fn nearest_voter_is_no_successor_if_only_another_one_reaches_a_learner() {
+    let cluster = leader();
+    let learner = NodeId(4);
+    let membership = cluster.membership().after(&[MemberChange::Add(member(4))]).unwrap();
+    cluster.update(&Arc::new(membership));
+    connect(&cluster, learner, 1);
+    for (from, heard) in [(NEAR, vec![FAR]), (FAR, vec![NEAR, learner]), (learner, vec![FAR])] {
+        let round_trips = heard.into_iter().map(|id| (id, Duration::from_millis(40))).collect();
+        receive(&cluster, from, &PlacementReport { round_trips, ..PlacementReport::default() });
+    }
+    assert_eq!(cluster.find_cut_off(NEAR), Some(learner));
+    assert_eq!(cluster.likely_successors(&[NEAR, FAR]), [FAR]);
 }
 
 /// The view of whichever node leads, on a simulated clock.

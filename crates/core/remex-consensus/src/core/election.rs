@@ -6,9 +6,26 @@ use remex_model::{NodeId, Term};
 use super::Core;
 use crate::timeout::Rank;
 
+/// An election gets at most 16 timeouts, so that a lost vote cannot delay the next election for longer.
+const DOUBLINGS_MAX: u32 = 4;
+
+/// Doubles the time for each further election without a winner. If a needed vote takes longer to sync than the timeout, each
+/// election would otherwise end before that vote arrives.
+#[derive(Debug, Default)]
+pub(super) struct ElectionBackoff {
+    /// The term at the last tick.
+    term: Option<Term>,
+    /// The number of terms that have begun since this node knew a leader.
+    elections: u32,
+    /// The election timeout does not run before this tick.
+    paused_until: u64,
+}
+
 impl Core {
     pub(super) fn tick_election(&mut self) {
-        if self.must_sync_before_election() || self.abstains() {
+        self.update_backoff();
+        let waits_for_votes = self.now < self.backoff.paused_until;
+        if self.must_sync_before_election() || self.abstains() || waits_for_votes {
             return;
         }
         let timeout = self.election_timeout();
@@ -17,6 +34,20 @@ impl Core {
         self.raft.tick();
         if is_over && !self.is_leader() {
             self.remove_leader();
+        }
+    }
+
+    /// A failed pre-vote begins no term. So a node that is only cut off takes part without a delay when it returns.
+    fn update_backoff(&mut self) {
+        let term = Term(self.raft.raft.term);
+        let previous_term = self.backoff.term.replace(term);
+        if self.raft.raft.leader_id != 0 {
+            self.backoff.elections = 0;
+            self.backoff.paused_until = 0;
+        } else if previous_term.is_some_and(|previous| previous != term) {
+            let timeouts = 1 << self.backoff.elections.min(DOUBLINGS_MAX);
+            self.backoff.paused_until = self.now + self.timeouts_to_ticks(timeouts - 1);
+            self.backoff.elections = self.backoff.elections.saturating_add(1);
         }
     }
 

@@ -35,6 +35,7 @@ use raft::{GetEntriesContext, ProgressState, RawNode, StateRole};
 use remex_model::{BatchTime, Index, Membership, NodeId, Term};
 use slog::{Discard, Logger, o};
 
+use self::election::ElectionBackoff;
 use self::membership::PendingLeave;
 use self::shortcuts::{Announcement, Announcements};
 use self::slowness::Slowness;
@@ -71,6 +72,7 @@ pub struct Core {
     config: Config,
     raft: RawNode<Tail>,
     timeout: ElectionTimeout,
+    backoff: ElectionBackoff,
     /// Ticks since the start of this run.
     now: u64,
     /// The members of the cluster as of `applied`.
@@ -140,6 +142,7 @@ impl Core {
         let leadership = Leadership { role: Role::Follower, term: hard_state.term, leader: None };
         Ok(Self {
             timeout,
+            backoff: ElectionBackoff::default(),
             now: 0,
             short_timeout_until: 0,
             membership: Arc::new(start.membership),

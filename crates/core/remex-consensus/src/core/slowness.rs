@@ -186,7 +186,7 @@ impl Core {
         }
     }
 
-    fn timeouts_to_ticks(&self, election_timeouts: u64) -> u64 {
+    pub(super) fn timeouts_to_ticks(&self, election_timeouts: u64) -> u64 {
         election_timeouts.saturating_mul(self.config.election_ticks as u64)
     }
 }

@@ -199,3 +199,25 @@ fn forwarded_write_is_applied_once_whether_it_is_late_lost_or_overtaken() {
         assert_eq!(cluster.commands(leader).len(), 1, "{fate}");
     }
 }
+
+#[test]
+fn election_ends_although_a_needed_vote_takes_longer_than_the_timeout() {
+    for sync_ticks in [35, 60, 100] {
+        let (mut cluster, leader, [slow, _]) = start();
+        cluster.disconnected = vec![NodeId(leader)];
+        cluster.slow = vec![NodeId(slow)];
+        let mut waited_ticks = 0;
+        for _ in 0..2_000 {
+            cluster.tick(1);
+            waited_ticks += usize::from(!cluster.node(slow).unsynced.is_empty());
+            if waited_ticks == sync_ticks {
+                waited_ticks = 0;
+                let node = cluster.node_mut(slow);
+                let (number, hard_state, entries) = node.unsynced.pop_front().unwrap();
+                node.disk.write(hard_state, entries);
+                cluster.handle(slow, Event::Persisted { number });
+            }
+        }
+        assert!(cluster.leaders.len() > 1, "no election with syncs of {sync_ticks} ticks");
+    }
+}

@@ -246,6 +246,7 @@ impl Host {
             held: _,
             slowness: _,
             timeout: _,
+            backoff: _,
             membership: _,
             short_timeout_until: _,
             peers: _,

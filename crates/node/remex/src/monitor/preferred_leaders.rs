@@ -57,7 +57,7 @@ fn examine_links(cluster: &Cluster, setting: &PreferredLeaders, examination: &mu
     }
     // A voter that is not healthy has a finding of its own.
     for id in preferred.into_iter().filter(|id| cluster.is_healthy(*id)) {
-        let Some(other) = cluster.find_cut_off(id) else { continue };
+        let Some(other) = cluster.list_cut_off(id).pop() else { continue };
         let name = cluster.name(id);
         let other = cluster.name(other);
         let title = format!("The preferred leader {name} has no contact with {other}");

@@ -130,24 +130,24 @@ impl Cluster {
         self.obstacle(id).is_none() && !self.is_stopping(id)
     }
 
-    /// Returns a member that has contact with the leader but not with this voter, so that a handover would cut it off.
-    pub(crate) fn find_cut_off(&self, id: NodeId) -> Option<NodeId> {
-        let leader = self.leader()?;
+    /// Returns the members that have contact with the leader but not with this voter, so that a handover would cut them off.
+    pub(crate) fn list_cut_off(&self, id: NodeId) -> Vec<NodeId> {
+        let Some(leader) = self.leader() else { return Vec::new() };
         let hears = |from, to| self.measured_by(from, to).is_some();
         let membership = self.membership();
         let members = membership.members().map(|(member, _)| member.id);
-        let mut others = members.filter(|other| *other != id && hears(leader, *other));
-        others.find(|other| !hears(id, *other) || !hears(*other, id))
+        let others = members.filter(|other| *other != id && hears(leader, *other));
+        others.filter(|other| !hears(id, *other) || !hears(*other, id)).collect()
     }
 
-    /// Returns whether some handover would cut off no member.
-    fn has_connected_successor(&self) -> bool {
+    /// Returns whether some handover would cut off fewer members than `count`.
+    fn can_cut_off_fewer(&self, count: usize) -> bool {
         let membership = self.membership();
         let mut followers = membership.voters().filter(|id| self.leader() != Some(*id));
-        followers.any(|id| self.is_healthy(id) && self.find_cut_off(id).is_none())
+        count > 0 && followers.any(|id| self.is_healthy(id) && self.list_cut_off(id).len() < count)
     }
 
-    /// Returns whether a majority would finish an election in time. A leader keeps working on disks that are too slow for that.
+    /// Returns whether a majority would finish an election at the first attempt. Further attempts make clients wait for seconds.
     fn can_elect(&self, election_timeout: Duration) -> bool {
         let membership = self.membership();
         // The candidate syncs its vote first, and then the other voters sync theirs.
@@ -161,14 +161,14 @@ impl Cluster {
     pub(crate) fn peer_facts(&self, id: NodeId) -> PeerFacts {
         let has_protocol_0_6 = self.peers().get(&id).is_some_and(|peer| peer.has_protocol_0_6());
         let mut facts = PeerFacts { has_protocol_0_6, ..PeerFacts::default() };
-        let is_connected = self.find_cut_off(id).is_none();
+        let cut_off = self.list_cut_off(id);
         if self.is_healthy(id)
-            && (is_connected || !self.has_connected_successor())
+            && !self.can_cut_off_fewer(cut_off.len())
             && let Some(round_trip) = self.round_trips(id).to_majority
         {
             facts.majority_round_trip_us = Some(micros(round_trip));
             let is_preferred = lock(&self.returns).is_preferred(id, Instant::now());
-            facts.is_preferred = is_preferred && is_connected;
+            facts.is_preferred = is_preferred && cut_off.is_empty();
         }
         facts
     }
@@ -202,7 +202,7 @@ impl Cluster {
             };
             let could_lead = self.is_healthy(id)
                 && self.round_trips(id).to_majority.is_some()
-                && self.find_cut_off(id).is_none();
+                && self.list_cut_off(id).is_empty();
             let observed = Observed {
                 is_named: named.contains(&id),
                 leads: self.leader() == Some(id),

@@ -110,7 +110,13 @@ fn nearest_voter_is_no_successor_if_only_another_one_reaches_a_learner() {
         let round_trips = heard.into_iter().map(|id| (id, Duration::from_millis(40))).collect();
         receive(&cluster, from, &PlacementReport { round_trips, ..PlacementReport::default() });
     }
-    assert_eq!(cluster.find_cut_off(NEAR), Some(learner));
+    assert_eq!(cluster.list_cut_off(NEAR), [learner]);
+    assert_eq!(cluster.likely_successors(&[NEAR, FAR]), [FAR]);
+
+    // Now each successor would cut off some member.
+    let membership = cluster.membership().after(&[MemberChange::Add(member(5))]).unwrap();
+    cluster.update(&Arc::new(membership));
+    connect(&cluster, NodeId(5), 1);
     assert_eq!(cluster.likely_successors(&[NEAR, FAR]), [FAR]);
 }
 

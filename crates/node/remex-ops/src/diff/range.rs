@@ -84,12 +84,16 @@ impl Comparison {
         };
         let mut newest = call.list(probe(None), consistency).await?.revision;
         for moment in [from, to] {
-            // A read at a revision lets a lagging node catch up. If it fails, `resolve` reports the revision.
-            if let Some(Moment::Revision(named)) = moment
-                && named > newest.get()
-                && follow_up.list(probe(Some(Revision(named))), Consistency::Stale).await.is_ok()
-            {
-                newest = Revision(named);
+            let Some(Moment::Revision(named)) = moment else { continue };
+            if named <= newest.get() {
+                continue;
+            }
+            // A read at a revision lets a lagging node catch up.
+            match follow_up.list(probe(Some(Revision(named))), Consistency::Stale).await {
+                Ok(_) => newest = Revision(named),
+                // `resolve` has the better message.
+                Err(error) if error.code == ErrorCode::FutureRevision => {}
+                Err(error) => return Err(error),
             }
         }
         let resolve = |moment| resolve_up_to(newest, call, &range, moment);

@@ -23,10 +23,31 @@ pub(super) async fn differ_from_etcd(listeners: &[SocketAddr], advertised: &str)
 
 /// Returns whether a connection to an advertised address can reach a listener without a proxy.
 pub(super) fn can_lead_to(address: &str, listen: SocketAddr) -> bool {
-    let is_loopback = match address.parse::<SocketAddr>() {
-        Ok(target) => target.ip().is_loopback(),
-        Err(_) => address.starts_with("localhost:"),
+    let has_host = match address.parse::<SocketAddr>() {
+        Ok(target) => listen.ip().is_unspecified() || target.ip() == listen.ip(),
+        Err(_) => address.starts_with("localhost:") || !listen.ip().is_loopback(),
     };
-    let has_port = address.ends_with(&format!(":{}", listen.port()));
-    has_port && (is_loopback || !listen.ip().is_loopback())
+    has_host && address.ends_with(&format!(":{}", listen.port()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn address_needs_the_port_and_the_ip_of_a_listener() {
+        for (address, listen, expected) in [
+            ("10.0.0.3:2380", "0.0.0.0:2380", true),
+            ("10.0.0.3:2380", "10.0.0.3:2381", false),
+            ("10.0.0.3:2380", "10.0.0.4:2380", false),
+            ("three:2380", "10.0.0.4:2380", true),
+            ("three:2380", "127.0.0.1:2380", false),
+        ] {
+            assert_eq!(
+                can_lead_to(address, listen.parse().unwrap()),
+                expected,
+                "{address} {listen}"
+            );
+        }
+    }
 }

@@ -42,12 +42,20 @@ async fn connect(address: &str) -> io::Result<TcpStream> {
 
 async fn send(socket: TcpStream, tls: Option<&NodeTls>, request: &str) -> io::Result<Response> {
     let mut stream: Stream = match tls {
-        Some(tls) => tls.connect_peer(socket).await?.0,
+        Some(tls) => tls.connect_peer(socket).await.map_err(mark_refusal)?.0,
         None => socket.into(),
     };
     stream.write_all(request.as_bytes()).await?;
     stream.flush().await?;
     receive(stream).await
+}
+
+/// The allowed names and the revocation list refuse a certificate after the handshake. That counts like a failed handshake.
+fn mark_refusal(error: io::Error) -> io::Error {
+    match error.kind() {
+        io::ErrorKind::Other => io::Error::new(io::ErrorKind::InvalidData, error),
+        _ => error,
+    }
 }
 
 async fn receive(stream: impl AsyncRead + Unpin) -> io::Result<Response> {

@@ -241,7 +241,7 @@ impl Run<'_> {
             return Err(adoption.refuse(cause).remedy("use the same peer options as etcd"));
         }
         let mut lines = describe_members(&origin, self.listeners);
-        lines.extend(losses.into_iter().map(str::to_owned));
+        lines.extend(losses.into_iter().map(|loss| format!("warning: {loss}")));
         if etcd.needs_authentication() {
             lines.push(STRICTER_ACCESS.to_owned());
         }

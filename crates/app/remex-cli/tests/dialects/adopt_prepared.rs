@@ -395,3 +395,27 @@ fn import_of_one_member_of_several_names_the_end_of_its_log() {
     let preview = members.sandbox.run(&["import", "n0", "--data-dir", "new", "--dry-run"]);
     assert!(preview.stderr.contains("the log of this member ends in term"), "{preview:?}");
 }
+
+#[test]
+#[ignore = "needs etcd"]
+fn rehearsal_names_a_wrong_allowed_name_and_a_missing_client_ca() {
+    let mut members = Members::start(0, "");
+    super::as_etcd::authority(members.sandbox.path(), "ca")("own", "127.0.0.1");
+    let [client, peer] = members.addresses[0];
+    let tls = format!(
+        "--listen-peer-urls=https://{peer} --initial-advertise-peer-urls=https://{peer} \
+         --initial-cluster=n0=https://{peer} --peer-trusted-ca-file=ca.crt \
+         --peer-cert-file=own.crt --peer-key-file=own.key"
+    );
+    members.start_etcd(0, &tls);
+    members.read(0, "");
+    members.etcdctl(0, "member add late --learner --peer-urls=https://127.0.0.1:2");
+    let refused = members.rehearse(0, &format!("--check {tls} --peer-cert-allowed-cn=other"));
+    assert_eq!(refused.code, Some(8), "{refused:?}");
+    assert!(refused.stdout.contains("none of the allowed names"), "{refused:?}");
+
+    let open =
+        format!("--listen-client-urls=https://{client} --cert-file=own.crt --key-file=own.key");
+    let checked = members.rehearse(0, &format!("--check {tls} {open}"));
+    assert!(checked.stdout.contains("clients will need no certificate"), "{checked:?}");
+}

@@ -152,9 +152,14 @@ impl Core {
     /// Returns whether this leader has too few working links for a quorum, while the others can elect a leader without it.
     fn is_cut_off(&self) -> bool {
         let own_id = self.id();
-        let responds = |id| id != own_id && self.active_peers.is_active(id);
+        let responds = |id| self.active_peers.is_active(id);
         let works = |id| id == own_id || (responds(id) && !self.has_stalled_link(id));
-        self.membership.quorum(works).is_lost() && !self.membership.quorum(responds).is_lost()
+        self.membership.quorum(works).is_lost() && self.can_others_elect()
+    }
+
+    fn can_others_elect(&self) -> bool {
+        let responds = |id| id != self.id() && self.active_peers.is_active(id);
+        !self.membership.quorum(responds).is_lost()
     }
 
     /// Ends the leadership. A transfer would never finish, because the successor must first receive all entries.
@@ -181,7 +186,11 @@ impl Core {
         // The Raft library gives each attempt one election timeout.
         let is_due = hangs && waited_ticks.is_multiple_of(self.timeouts_to_ticks(1));
         let persisted = Index(self.raft.raft.raft_log.persisted);
-        if is_due && let Some(successor) = self.successor(|member| member.matched > persisted) {
+        // An election that needs a vote from this disk would stop the reads too.
+        if is_due
+            && self.can_others_elect()
+            && let Some(successor) = self.successor(|member| member.matched > persisted)
+        {
             self.transfer_leadership(Some(successor));
         }
     }

@@ -221,3 +221,14 @@ fn election_ends_although_a_needed_vote_takes_longer_than_the_timeout() {
         assert!(cluster.leaders.len() > 1, "no election with syncs of {sync_ticks} ticks");
     }
 }
+
+#[test]
+fn leader_with_a_hung_disk_stays_if_a_successor_would_need_its_vote() {
+    let (mut cluster, leader, [dead, _]) = start();
+    cluster.disconnected = vec![NodeId(dead)];
+    cluster.tick(60);
+    cluster.slow = vec![NodeId(leader)];
+    cluster.propose_bytes(leader, 1, 1);
+    cluster.tick(300);
+    assert_eq!(cluster.node(leader).core.leadership().role, Role::Leader);
+}

@@ -140,11 +140,18 @@ impl Cluster {
         others.filter(|other| !hears(id, *other) || !hears(*other, id)).collect()
     }
 
-    /// Returns whether some handover would cut off fewer members than `count`.
-    fn can_cut_off_fewer(&self, count: usize) -> bool {
+    /// Returns whether some handover would cut off fewer voters than these members include, or as many and fewer learners.
+    fn can_cut_off_fewer(&self, cut_off: &[NodeId]) -> bool {
+        if cut_off.is_empty() {
+            return false;
+        }
         let membership = self.membership();
+        let harm = |members: &[NodeId]| {
+            let voters = membership.voters().filter(|voter| members.contains(voter)).count();
+            (voters, members.len())
+        };
         let mut followers = membership.voters().filter(|id| self.leader() != Some(*id));
-        count > 0 && followers.any(|id| self.is_healthy(id) && self.list_cut_off(id).len() < count)
+        followers.any(|id| self.is_healthy(id) && harm(&self.list_cut_off(id)) < harm(cut_off))
     }
 
     /// Returns whether a majority would finish an election at the first attempt. Further attempts make clients wait for seconds.
@@ -163,7 +170,7 @@ impl Cluster {
         let mut facts = PeerFacts { has_protocol_0_6, ..PeerFacts::default() };
         let cut_off = self.list_cut_off(id);
         if self.is_healthy(id)
-            && !self.can_cut_off_fewer(cut_off.len())
+            && !self.can_cut_off_fewer(&cut_off)
             && let Some(round_trip) = self.round_trips(id).to_majority
         {
             facts.majority_round_trip_us = Some(micros(round_trip));

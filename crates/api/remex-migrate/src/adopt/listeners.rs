@@ -21,6 +21,22 @@ pub(super) async fn differ_from_etcd(listeners: &[SocketAddr], advertised: &str)
     })
 }
 
+/// Returns a warning if the advertised address has a host name, and that leads to none of `listeners`.
+pub(super) async fn check_name(listeners: &[SocketAddr], advertised: &str) -> Option<String> {
+    if advertised.parse::<SocketAddr>().is_ok() {
+        return None;
+    }
+    let mut targets = remex_tls::dns::resolve(advertised).await.ok()?;
+    // Only this machine resolves its name to a loopback address.
+    targets.retain(|target| !target.ip().is_loopback());
+    let first = targets.first()?;
+    let is_reached = |own: &SocketAddr| own.ip().is_unspecified() || targets.contains(own);
+    if listeners.iter().any(is_reached) {
+        return None;
+    }
+    Some(format!("warning: {advertised} leads to {first}, which is not in --listen-peer-urls"))
+}
+
 /// Returns whether a connection to an advertised address can reach a listener without a proxy.
 pub(super) fn can_lead_to(address: &str, listen: SocketAddr) -> bool {
     let has_host = match address.parse::<SocketAddr>() {

@@ -23,6 +23,9 @@ const APPLY_TIME: Duration = Duration::from_millis(300);
 /// Asks for the hash at the current revision.
 const CURRENT: i64 = 0;
 
+const CHECK_MEMBER: &str =
+    "unless it already runs Remex, check that it runs and accepts the certificate of this member";
+
 /// The result of the comparison.
 #[derive(Debug, Default)]
 pub(super) struct PeerReport {
@@ -86,13 +89,18 @@ impl Peers<'_> {
             report.abandoned_address = Some(own_member.peer_address.clone());
             return Ok(report);
         }
+        report.lines.extend(listeners::check_name(self.listeners, &own_member.peer_address).await);
         let own = match self.fetch_own(own_member).await {
             Ok(own) => own,
             Err(error) => {
-                report.note_failure(own_member, *own_role, &error);
+                // The rules for certificates may allow only the other members, so only a closed port counts here.
+                if error.kind() == io::ErrorKind::NotConnected {
+                    report.note_failure(own_member, *own_role, &error);
+                }
                 report.lines.push(format!(
-                    "no other member was compared, because this one has sent no hash: {error}"
+                    "warning: no other member was compared, because this one has sent no hash: {error}"
                 ));
+                self.check_reachable(origin, progress, &mut report).await?;
                 return Ok(report);
             }
         };
@@ -119,9 +127,7 @@ impl Peers<'_> {
                 }
                 Err(error) => {
                     report.note_failure(member, *role, &error);
-                    format!(
-                        "{name} was not compared: {error}; only the swap compares a member that already runs Remex"
-                    )
+                    format!("warning: {name} was not compared: {error}; {CHECK_MEMBER}")
                 }
             };
             report.lines.push(line);
@@ -129,6 +135,30 @@ impl Peers<'_> {
         let voters = origin.members.iter().filter(|(_, role)| *role == MemberRole::Voter).count();
         report.is_suspect = has_differing_voter && equal_voters <= voters / 2;
         Ok(report)
+    }
+
+    /// Connects to each other member, without comparing it.
+    async fn check_reachable(
+        &self,
+        origin: &Origin,
+        progress: &Progress,
+        report: &mut PeerReport,
+    ) -> io::Result<()> {
+        for (member, role) in origin.members.iter().filter(|(member, _)| member.id != origin.id) {
+            progress.check_canceled()?;
+            let reached = async {
+                self.check_elsewhere(member).await?;
+                self.fetch(member, CURRENT).await
+            };
+            if let Err(error) = reached.await {
+                report.note_failure(member, *role, &error);
+                let address = &member.peer_address;
+                report
+                    .lines
+                    .push(format!("warning: {address} has sent no hash: {error}; {CHECK_MEMBER}"));
+            }
+        }
+        Ok(())
     }
 
     /// The advertised address may work only on other machines: Debian resolves the own host name to 127.0.1.1.

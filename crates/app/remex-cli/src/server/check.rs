@@ -27,7 +27,7 @@ use super::{bind, foreign_files, not_opened, secure};
 use crate::terminal::exit::{Exit, Failure};
 
 const NO_CLIENT_CA: &str = "clients will need no certificate; if etcd demands one, add its \
-    --client-cert-auth and --trusted-ca-file";
+    client URLs, --client-cert-auth and --trusted-ca-file";
 
 /// The result of a check.
 #[derive(Debug, Default)]
@@ -175,7 +175,7 @@ fn describe_data(
             let kind = if findings.problems.is_empty() { wanted } else { Rehearsal::Check };
             let mut lines = super::adopt::rehearse(adoption, node, etcd, kind)?;
             // etcd may get its CA from a variable that this command lacks. All clients would still work, so nobody would notice.
-            if etcd.client_tls.as_ref().is_some_and(|tls| tls.trusted.is_none()) {
+            if etcd.client_tls.as_ref().is_none_or(|tls| tls.trusted.is_none()) {
                 lines.push(NO_CLIENT_CA.to_owned());
             }
             findings.is_prepared = kind == Rehearsal::Prepare && !adoption.is_complete;

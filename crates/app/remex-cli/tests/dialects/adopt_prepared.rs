@@ -398,24 +398,28 @@ fn import_of_one_member_of_several_names_the_end_of_its_log() {
 
 #[test]
 #[ignore = "needs etcd"]
-fn rehearsal_names_a_wrong_allowed_name_and_a_missing_client_ca() {
+fn rehearsal_names_a_wrong_allowed_name_a_missing_client_ca_and_a_shared_port() {
     let mut members = Members::start(0, "");
     super::as_etcd::authority(members.sandbox.path(), "ca")("own", "127.0.0.1");
-    let [client, peer] = members.addresses[0];
-    let tls = format!(
-        "--listen-peer-urls=https://{peer} --initial-advertise-peer-urls=https://{peer} \
-         --initial-cluster=n0=https://{peer} --peer-trusted-ca-file=ca.crt \
-         --peer-cert-file=own.crt --peer-key-file=own.key"
-    );
-    members.start_etcd(0, &tls);
+    let peers = members.addresses.map(|[_, peer]| format!("https://{peer}"));
+    let [first, second, ..] = &peers;
+    let options = [first, second].map(|peer| {
+        format!(
+            "--listen-peer-urls={peer} --initial-advertise-peer-urls={peer} \
+             --initial-cluster=n0={first},n1={second} --peer-trusted-ca-file=ca.crt \
+             --peer-cert-file=own.crt --peer-key-file=own.key"
+        )
+    });
+    members.start_etcd(0, &options[0]);
+    members.start_etcd(1, &options[1]);
     members.read(0, "");
-    members.etcdctl(0, "member add late --learner --peer-urls=https://127.0.0.1:2");
-    let refused = members.rehearse(0, &format!("--check {tls} --peer-cert-allowed-cn=other"));
+    let check = |more: &str| members.rehearse(0, &format!("--check {} {more}", options[0]));
+
+    // This member refuses its own certificate too, and must still try the other voter.
+    let refused = check("--peer-cert-allowed-cn=other");
     assert_eq!(refused.code, Some(8), "{refused:?}");
     assert!(refused.stdout.contains("none of the allowed names"), "{refused:?}");
-
-    let open =
-        format!("--listen-client-urls=https://{client} --cert-file=own.crt --key-file=own.key");
-    let checked = members.rehearse(0, &format!("--check {tls} {open}"));
-    assert!(checked.stdout.contains("clients will need no certificate"), "{checked:?}");
+    assert!(check("").stdout.contains("clients will need no certificate"));
+    let clash = check(&format!("--listen-metrics-urls=http://{}", members.addresses[0][1]));
+    assert!(clash.stdout.contains("both listen on"), "{clash:?}");
 }

@@ -96,7 +96,31 @@ pub(crate) fn check(settings: &EtcdSettings, may_be_in_use: bool) -> Vec<Result<
         .peers
         .iter()
         .map(|url| bind::check(url.address, "other nodes", PEER_OPTION, may_be_in_use));
-    clients.chain(peers).collect()
+    clients.chain(peers).chain([check_distinct(settings)]).collect()
+}
+
+/// Fails if the peer port is also a port for clients or monitoring. Each address alone may be free.
+fn check_distinct(settings: &EtcdSettings) -> Result<(), Failure> {
+    for (urls, option) in
+        [(&settings.clients, CLIENT_OPTION), (&settings.monitoring, MONITORING_OPTION)]
+    {
+        for url in urls {
+            let ClientAddress::Tcp(address) = url.address else { continue };
+            if settings.peers.iter().any(|peer| overlap(peer.address, address)) {
+                let message = format!("{option} and {PEER_OPTION} both listen on {address}");
+                return Err(Failure::usage(message).remedy("give them different ports"));
+            }
+        }
+    }
+    Ok(())
+}
+
+fn overlap(first: SocketAddr, second: SocketAddr) -> bool {
+    let has_wildcard = first.ip().is_unspecified() || second.ip().is_unspecified();
+    let shares_ip =
+        first.ip() == second.ip() || (has_wildcard && first.is_ipv4() == second.is_ipv4());
+    // With the port 0, the system chooses a free one.
+    shares_ip && first.port() == second.port() && first.port() != 0
 }
 
 async fn accept_peers(socket: TcpListener, port: PeerPort) {

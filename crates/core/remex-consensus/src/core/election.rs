@@ -17,6 +17,8 @@ pub(super) struct ElectionBackoff {
     term: Option<Term>,
     /// The number of terms that have begun since this node knew a leader.
     elections: u32,
+    /// The time that the election of this term has got beyond its first timeout.
+    pub(super) added_timeouts: u64,
     /// The election timeout does not run before this tick.
     paused_until: u64,
 }
@@ -41,13 +43,15 @@ impl Core {
     fn update_backoff(&mut self) {
         let term = Term(self.raft.raft.term);
         let previous_term = self.backoff.term.replace(term);
+        if previous_term.is_some_and(|previous| previous != term) {
+            let added_timeouts = (1 << self.backoff.elections.min(DOUBLINGS_MAX)) - 1;
+            self.backoff.added_timeouts = added_timeouts;
+            self.backoff.paused_until = self.now + self.timeouts_to_ticks(added_timeouts);
+            self.backoff.elections = self.backoff.elections.saturating_add(1);
+        }
         if self.raft.raft.leader_id != 0 {
             self.backoff.elections = 0;
             self.backoff.paused_until = 0;
-        } else if previous_term.is_some_and(|previous| previous != term) {
-            let timeouts = 1 << self.backoff.elections.min(DOUBLINGS_MAX);
-            self.backoff.paused_until = self.now + self.timeouts_to_ticks(timeouts - 1);
-            self.backoff.elections = self.backoff.elections.saturating_add(1);
         }
     }
 

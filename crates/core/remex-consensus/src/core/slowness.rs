@@ -157,6 +157,7 @@ impl Core {
         self.membership.quorum(works).is_lost() && self.can_others_elect()
     }
 
+    /// Returns whether the voters that this node hears are a quorum without it. They may hear further voters.
     fn can_others_elect(&self) -> bool {
         let responds = |id| id != self.id() && self.active_peers.is_active(id);
         !self.membership.quorum(responds).is_lost()
@@ -182,15 +183,16 @@ impl Core {
         let Some(oldest) = self.held.front() else { return };
         // The time that a write has spent behind earlier ones was progress.
         let waited_ticks = self.now - oldest.since.max(self.slowness.synced_at);
-        let hangs = waited_ticks >= self.timeouts_to_ticks(self.config.hung_disk_timeouts);
+        let mut timeouts = self.config.hung_disk_timeouts;
+        // If the last election was slow and the next one may need this disk too, a handover would only stop the reads again.
+        if !self.can_others_elect() {
+            timeouts = timeouts.saturating_add(self.backoff.added_timeouts);
+        }
+        let hangs = waited_ticks >= self.timeouts_to_ticks(timeouts);
         // The Raft library gives each attempt one election timeout.
         let is_due = hangs && waited_ticks.is_multiple_of(self.timeouts_to_ticks(1));
         let persisted = Index(self.raft.raft.raft_log.persisted);
-        // An election that needs a vote from this disk would stop the reads too.
-        if is_due
-            && self.can_others_elect()
-            && let Some(successor) = self.successor(|member| member.matched > persisted)
-        {
+        if is_due && let Some(successor) = self.successor(|member| member.matched > persisted) {
             self.transfer_leadership(Some(successor));
         }
     }

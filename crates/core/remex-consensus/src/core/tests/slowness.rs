@@ -202,7 +202,7 @@ fn forwarded_write_is_applied_once_whether_it_is_late_lost_or_overtaken() {
 
 #[test]
 fn election_ends_although_a_needed_vote_takes_longer_than_the_timeout() {
-    for sync_ticks in [35, 60, 100] {
+    for sync_ticks in (35..150).step_by(10) {
         let (mut cluster, leader, [slow, _]) = start();
         cluster.disconnected = vec![NodeId(leader)];
         cluster.slow = vec![NodeId(slow)];
@@ -218,17 +218,18 @@ fn election_ends_although_a_needed_vote_takes_longer_than_the_timeout() {
                 cluster.handle(slow, Event::Persisted { number });
             }
         }
-        assert!(cluster.leaders.len() > 1, "no election with syncs of {sync_ticks} ticks");
+        // The winner stays, even if it has the slow disk.
+        assert_eq!(cluster.leaders.len(), 2, "syncs of {sync_ticks} ticks");
     }
 }
 
 #[test]
-fn leader_with_a_hung_disk_stays_if_a_successor_would_need_its_vote() {
-    let (mut cluster, leader, [dead, _]) = start();
-    cluster.disconnected = vec![NodeId(dead)];
+fn leader_with_a_hung_disk_hands_over_although_it_hears_only_the_successor() {
+    let (mut cluster, leader, [unheard, _]) = start();
+    cluster.disconnected = vec![NodeId(unheard)];
     cluster.tick(60);
     cluster.slow = vec![NodeId(leader)];
     cluster.propose_bytes(leader, 1, 1);
-    cluster.tick(300);
-    assert_eq!(cluster.node(leader).core.leadership().role, Role::Leader);
+    cluster.tick(60);
+    assert_ne!(cluster.node(leader).core.leadership().role, Role::Leader);
 }

@@ -223,7 +223,9 @@ impl Peers<'_> {
                 "it runs an etcd of another cluster",
             ));
         }
-        Err(io::Error::other("it lacks the revision, or does not run etcd"))
+        Err(io::Error::other(
+            "it lacks the revision, refuses this connection, or does not run etcd",
+        ))
     }
 
     async fn get(&self, member: &Member, path: &str, body: &str) -> io::Result<Option<Response>> {

@@ -420,6 +420,8 @@ fn rehearsal_names_a_wrong_allowed_name_a_missing_client_ca_and_a_shared_port() 
     assert_eq!(refused.code, Some(8), "{refused:?}");
     assert!(refused.stdout.contains("none of the allowed names"), "{refused:?}");
     assert!(check("").stdout.contains("clients will need no certificate"));
-    let clash = check(&format!("--listen-metrics-urls=http://{}", members.addresses[0][1]));
-    assert!(clash.stdout.contains("both listen on"), "{clash:?}");
+    for taken in members.addresses[0] {
+        let clash = check(&format!("--listen-metrics-urls=http://0.0.0.0:{}", taken.port()));
+        assert!(clash.stdout.contains("both listen on"), "{clash:?}");
+    }
 }

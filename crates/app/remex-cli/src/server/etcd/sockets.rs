@@ -99,26 +99,30 @@ pub(crate) fn check(settings: &EtcdSettings, may_be_in_use: bool) -> Vec<Result<
     clients.chain(peers).chain([check_distinct(settings)]).collect()
 }
 
-/// Fails if the peer port is also a port for clients or monitoring. Each address alone may be free.
+/// Fails if two options name the same port. Each address alone may be free.
 fn check_distinct(settings: &EtcdSettings) -> Result<(), Failure> {
+    let mut taken: Vec<_> = settings.peers.iter().map(|url| (url.address, PEER_OPTION)).collect();
     for (urls, option) in
         [(&settings.clients, CLIENT_OPTION), (&settings.monitoring, MONITORING_OPTION)]
     {
         for url in urls {
             let ClientAddress::Tcp(address) = url.address else { continue };
-            if settings.peers.iter().any(|peer| overlap(peer.address, address)) {
-                let message = format!("{option} and {PEER_OPTION} both listen on {address}");
+            let rival =
+                taken.iter().find(|(other, owner)| *owner != option && overlap(*other, address));
+            if let Some((_, owner)) = rival {
+                let message = format!("{option} and {owner} both listen on {address}");
                 return Err(Failure::usage(message).remedy("give them different ports"));
             }
+            taken.push((address, option));
         }
     }
     Ok(())
 }
 
 fn overlap(first: SocketAddr, second: SocketAddr) -> bool {
-    let has_wildcard = first.ip().is_unspecified() || second.ip().is_unspecified();
+    // As in etcd, a wildcard covers both IPv4 and IPv6.
     let shares_ip =
-        first.ip() == second.ip() || (has_wildcard && first.is_ipv4() == second.is_ipv4());
+        first.ip() == second.ip() || first.ip().is_unspecified() || second.ip().is_unspecified();
     // With the port 0, the system chooses a free one.
     shares_ip && first.port() == second.port() && first.port() != 0
 }

@@ -420,8 +420,14 @@ fn rehearsal_names_a_wrong_allowed_name_a_missing_client_ca_and_a_shared_port() 
     assert_eq!(refused.code, Some(8), "{refused:?}");
     assert!(refused.stdout.contains("none of the allowed names"), "{refused:?}");
     assert!(check("").stdout.contains("clients will need no certificate"));
-    for taken in members.addresses[0] {
-        let clash = check(&format!("--listen-metrics-urls=http://0.0.0.0:{}", taken.port()));
-        assert!(clash.stdout.contains("both listen on"), "{clash:?}");
+    let [client, peer] = members.addresses[0];
+    for options in [
+        format!("--listen-metrics-urls=http://0.0.0.0:{}", peer.port()),
+        format!("--listen-metrics-urls=http://{client}"),
+        format!("--listen-client-http-urls=http://0.0.0.0:{}", client.port()),
+        format!("--listen-client-urls=http://{client},unix://s --listen-metrics-urls=unix://s"),
+    ] {
+        let clash = check(&options);
+        assert!(clash.stdout.contains(" overlaps "), "{clash:?}");
     }
 }

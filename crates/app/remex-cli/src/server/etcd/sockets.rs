@@ -11,6 +11,7 @@ use tokio::time::sleep;
 use super::unix_socket::{self, SocketFile};
 use super::{ClientAddress, EtcdSettings, ListenUrl, PAUSE};
 use crate::server::bind::{self, bind};
+use crate::server::settings::ports::overlap;
 use crate::terminal::exit::Failure;
 
 /// The paths of a port in `--listen-metrics-urls`.
@@ -99,32 +100,33 @@ pub(crate) fn check(settings: &EtcdSettings, may_be_in_use: bool) -> Vec<Result<
     clients.chain(peers).chain([check_distinct(settings)]).collect()
 }
 
-/// Fails if two options name the same port. Each address alone may be free.
+/// Fails if two URLs need the same port or file. Each address alone may be free.
 fn check_distinct(settings: &EtcdSettings) -> Result<(), Failure> {
-    let mut taken: Vec<_> = settings.peers.iter().map(|url| (url.address, PEER_OPTION)).collect();
-    for (urls, option) in
-        [(&settings.clients, CLIENT_OPTION), (&settings.monitoring, MONITORING_OPTION)]
-    {
-        for url in urls {
-            let ClientAddress::Tcp(address) = url.address else { continue };
-            let rival =
-                taken.iter().find(|(other, owner)| *owner != option && overlap(*other, address));
-            if let Some((_, owner)) = rival {
-                let message = format!("{option} and {owner} both listen on {address}");
-                return Err(Failure::usage(message).remedy("give them different ports"));
+    let mut listed = Vec::new();
+    listed.extend(settings.peers.iter().map(|url| (ClientAddress::Tcp(url.address), PEER_OPTION)));
+    listed.extend(settings.clients.iter().map(|url| (url.address.clone(), CLIENT_OPTION)));
+    listed.extend(settings.monitoring.iter().map(|url| (url.address.clone(), MONITORING_OPTION)));
+    for (position, (address, option)) in listed.iter().enumerate() {
+        for (earlier, earlier_option) in &listed[..position] {
+            if collide(address, earlier, option == earlier_option) {
+                let message =
+                    format!("{address} of {option} overlaps {earlier} of {earlier_option}");
+                return Err(Failure::usage(message).remedy("give them different ports or paths"));
             }
-            taken.push((address, option));
         }
     }
     Ok(())
 }
 
-fn overlap(first: SocketAddr, second: SocketAddr) -> bool {
-    // As in etcd, a wildcard covers both IPv4 and IPv6.
-    let shares_ip =
-        first.ip() == second.ip() || first.ip().is_unspecified() || second.ip().is_unspecified();
-    // With the port 0, the system chooses a free one.
-    shares_ip && first.port() == second.port() && first.port() != 0
+fn collide(first: &ClientAddress, second: &ClientAddress, is_one_option: bool) -> bool {
+    // An option opens each address once, also for both schemes.
+    if is_one_option && first == second {
+        return false;
+    }
+    let (Some(first), Some(second)) = (first.tcp(), second.tcp()) else { return first == second };
+    // An option has both wildcards only on a system that keeps IPv4 and IPv6 apart.
+    let are_twins = is_one_option && first.ip().is_unspecified() && second.ip().is_unspecified();
+    overlap(first, second) && !are_twins
 }
 
 async fn accept_peers(socket: TcpListener, port: PeerPort) {

@@ -35,7 +35,7 @@ mod file;
 mod flags;
 mod layers;
 mod parsers;
-mod ports;
+pub(super) mod ports;
 #[cfg(test)]
 pub(crate) mod reference;
 mod security;

@@ -33,7 +33,7 @@ pub(super) fn check(addresses: &[(String, SocketAddr)]) -> Result<(), Failure> {
 
 /// Returns whether only one of two addresses can be listened on. `0.0.0.0` includes all IPv4 addresses of
 /// the machine, and `[::]` usually all addresses. For port 0, the system chooses a free port.
-fn overlap(a: SocketAddr, b: SocketAddr) -> bool {
+pub(crate) fn overlap(a: SocketAddr, b: SocketAddr) -> bool {
     let covers = |all: IpAddr, one: IpAddr| match all {
         IpAddr::V4(all) => all.is_unspecified() && one.is_ipv4(),
         IpAddr::V6(all) => all.is_unspecified(),

@@ -111,6 +111,8 @@ pub(super) fn resolve_all(urls: &[Url]) -> Result<Vec<ListenUrl>, String> {
         let mut address = url.resolve().map_err(|error| {
             format!("cannot listen on {url}, because {error}; use an IP address")
         })?;
+        // Go takes `[::ffff:0.0.0.0]` for `0.0.0.0`.
+        address.set_ip(address.ip().to_canonical());
         let ips = if address.ip().is_unspecified() { wildcard_ips() } else { vec![address.ip()] };
         for ip in ips {
             address.set_ip(ip);
@@ -142,5 +144,20 @@ fn wildcard_ips() -> Vec<IpAddr> {
         Ok(false) => vec![v6],
         Ok(true) => vec![v4, v6],
         Err(_has_no_ipv6) => vec![v4],
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn mapped_address_listens_like_its_ipv4_form() {
+        let resolve = |host: &str| {
+            resolve_all(&[Url::parse("", &format!("http://{host}:1")).unwrap()]).unwrap()
+        };
+        for ip in ["0.0.0.0", "127.0.0.1"] {
+            assert_eq!(resolve(&format!("[::ffff:{ip}]")), resolve(ip));
+        }
     }
 }

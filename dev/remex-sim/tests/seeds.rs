@@ -15,6 +15,9 @@ const SEEDS_MAX: u64 = 1_000;
 /// A watch reaches a gap in the revisions in about one of 300 seeds, and this is one of them.
 const WATCH_IN_GAP_SEED: u64 = 454;
 
+/// In this seed, a crash damages a partly received snapshot. Only one of several hundred seeds has that.
+const DAMAGED_SNAPSHOT_SEED: u64 = 467;
+
 /// Seeds that reveal the bugs whose search is slow. They only shorten the search: if a change of the simulator outdates
 /// one, `cargo sim --plant NAME --seeds 1000` prints another.
 const REVEALING_SEEDS: &[(&str, u64)] = &[
@@ -105,9 +108,11 @@ fn first_seeds_have_no_violation() {
 #[ignore = "slow"]
 fn seeds_have_all_faults_and_no_violation() {
     let mut summary = check_seeds(300);
-    let rare = run(WATCH_IN_GAP_SEED, None, None);
-    assert_eq!(rare.violation, None);
-    summary.coverage += rare.coverage;
+    for seed in [WATCH_IN_GAP_SEED, DAMAGED_SNAPSHOT_SEED] {
+        let rare = run(seed, None, None);
+        assert_eq!(rare.violation, None);
+        summary.coverage += rare.coverage;
+    }
     for (name, count) in summary.coverage.counts() {
         assert!(count > 0, "event `{name}` never occurred; all counts:\n{}", summary.coverage);
     }

@@ -107,7 +107,15 @@ use crate::binary;
 
 /// Starts a cluster and waits until all nodes are ready.
 fn start(nodes: usize) -> Cluster {
-    Cluster::start(&plan(nodes)).unwrap()
+    let cluster = Cluster::start(&plan(nodes)).unwrap();
+    // A ready follower may not have applied an entry of the leader yet. Without a quorum, it would then refuse stale reads too.
+    if nodes > 1 {
+        for node in cluster.nodes() {
+            let applied = || node.metric("remex_applied_index", "").unwrap();
+            wait::until("an applied entry of the leader", || applied() > Some(1.0));
+        }
+    }
+    cluster
 }
 
 /// Chooses the ports and directories of a cluster, but does not start its nodes.

@@ -13,7 +13,7 @@ pub(super) async fn differ_from_etcd(listeners: &[SocketAddr], advertised: &str)
     if listeners.iter().any(|listener| is_in_use(*listener)) {
         return false;
     }
-    // The request for the hash reports a name without an address.
+    // If the name has no address, the later request for the hash reports that.
     let targets = remex_tls::dns::resolve(advertised).await.unwrap_or_default();
     targets.iter().any(|target| {
         let has_port = |listener: &SocketAddr| is_in_use((listener.ip(), target.port()).into());

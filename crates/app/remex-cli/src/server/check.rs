@@ -174,7 +174,7 @@ fn describe_data(
             // Converted data would only take space if the node cannot start.
             let kind = if findings.problems.is_empty() { wanted } else { Rehearsal::Check };
             let mut lines = super::adopt::rehearse(adoption, node, etcd, kind)?;
-            // etcd may get its CA from a variable that this command lacks. All clients would still work, so nobody would notice.
+            // etcd may get its CA from a variable that this command lacks. All clients would still work, so the operator would not notice.
             if etcd.client_tls.as_ref().is_none_or(|tls| tls.trusted.is_none()) {
                 lines.push(NO_CLIENT_CA.to_owned());
             }

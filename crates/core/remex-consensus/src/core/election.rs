@@ -17,7 +17,7 @@ pub(super) struct ElectionBackoff {
     term: Option<Term>,
     /// The number of terms that have begun since this node knew a leader.
     elections: u32,
-    /// The time that the election of this term has got beyond its first timeout.
+    /// The number of additional timeouts for the election of this term.
     pub(super) added_timeouts: u64,
     /// The election timeout does not run before this tick.
     paused_until: u64,

@@ -151,7 +151,7 @@ impl<'a, D: Destination> Follower<'a, D> {
     async fn report_later_writes(&mut self) {
         sleep(QUIET_TIME).await;
         let after = self.destination.position();
-        // etcd has confirmed this revision, so it may be stopped by now.
+        // A failure is ignored: the copy is complete, and the operator may have stopped etcd by now.
         let header = self.request(source::read_header).await;
         if header.is_ok_and(|header| header.revision > after) {
             self.show(Progress::LaterWrites { after });

@@ -140,7 +140,7 @@ impl Cluster {
         others.filter(|other| !hears(id, *other) || !hears(*other, id)).collect()
     }
 
-    /// Returns whether some handover would cut off fewer voters than these members include, or as many and fewer learners.
+    /// Returns whether some handover would cut off fewer members than `cut_off`. Voters count first, and then learners.
     fn can_cut_off_fewer(&self, cut_off: &[NodeId]) -> bool {
         if cut_off.is_empty() {
             return false;

@@ -27,6 +27,7 @@ pub mod cluster;
 #[cfg(feature = "embedded")]
 pub mod embedded;
 pub mod fake;
+pub mod generated_table;
 pub mod history;
 pub mod http;
 pub mod linearizability;

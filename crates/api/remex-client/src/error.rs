@@ -208,6 +208,16 @@ impl Error {
         crate::retry::is_transient(self)
     }
 
+    /// Returns whether the node is unreachable, too slow or overloaded, or the URL names its port for other nodes (status 421).
+    /// A write may still have been applied: see [`Error::outcome`].
+    pub fn is_unavailable(&self) -> bool {
+        let is_refused = matches!(self.status, Some(421 | 429 | 502..=504));
+        let is_from_proxy = self.code == Code::BAD_RESPONSE && self.is_transient();
+        let has_no_response =
+            [Code::UNREACHABLE, Code::CONNECTION_LOST, Code::TIMEOUT].contains(&self.code);
+        is_refused || is_from_proxy || has_no_response
+    }
+
     /// Returns whether the key or the member does not exist.
     pub fn is_not_found(&self) -> bool {
         self.code == "key_not_found" || self.code == "member_not_found"

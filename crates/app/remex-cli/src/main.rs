@@ -12,23 +12,22 @@
 //! |---|---|
 //! | [`cli`] | parses the command line |
 //! | [`commands`] | one file or folder for each command |
-//! | [`server`] | the process of a node |
+//! | [`process`] | runs a node of [`remex_daemon`], and prints its banner and its log |
 //! | [`s3`] | backups in S3, for nodes and for commands |
 //! | [`requester`] | the HTTP client of a command |
 //! | [`options`], [`runtime`], [`stop`] | the options of all commands, threads, and signals |
 //! | [`fatal_signals`] | removes temporary files before a signal ends the process |
 //! | [`terminal`] | output, messages and exit codes |
-//! | [`private_file`] | files that other users cannot read |
 //! | [`version`] | the version and the commit of the program |
 
 mod cli;
 mod commands;
 mod fatal_signals;
 mod options;
+mod process;
 mod requester;
 mod runtime;
 mod s3;
-mod server;
 mod stop;
 mod terminal;
 mod version;

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use remex_client::{Call, Client, Code, Endpoint, Error, Options, Response, Token};
 use remex_input::address::{Address, PEER_PORT};
+use remex_input::variable::variable;
 use remex_model::units;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::options::{Globals, variables};
+use crate::options::Globals;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output;
 
@@ -32,7 +33,7 @@ pub(crate) fn request_timeout() -> Duration {
 /// The variable is also a setting of nodes. A command in the environment of a node must keep working, so a short or
 /// invalid value has no effect here.
 fn read_request_timeout() -> Duration {
-    let Some(text) = variables::variable(REQUEST_TIMEOUT_VARIABLE) else { return REQUEST_TIMEOUT };
+    let Some(text) = variable(REQUEST_TIMEOUT_VARIABLE) else { return REQUEST_TIMEOUT };
     match units::positive_duration(&text) {
         Ok(timeout) => timeout.clamp(REQUEST_TIMEOUT, REQUEST_TIMEOUT_MAX),
         Err(error) => {

@@ -6,11 +6,13 @@
 
 use std::io::{self, BufRead, IsTerminal};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
 use remex_tls::NodeTls;
 use rustix::process::{self, getpgrp};
 use rustix::termios;
+use tokio::runtime::Builder;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::mpsc;
 
@@ -99,6 +101,31 @@ impl Stop {
             }
         }
     }
+}
+
+/// Runs `work` in a thread, while this one listens for signals. A signal only sets the flag that `work` gets, and does
+/// not end the process, so that `work` can delete its files.
+pub(crate) fn until_stopped<T: Send>(
+    work: impl FnOnce(Arc<AtomicBool>) -> T + Send,
+) -> Result<T, Failure> {
+    let runtime = crate::runtime::build(Builder::new_current_thread().enable_all())?;
+    let is_canceled = Arc::new(AtomicBool::new(false));
+    let mut stop = runtime.block_on(async { Stop::listen(Input::Ignored) })?;
+    let (finished, mut has_finished) = tokio::sync::oneshot::channel::<()>();
+    thread::scope(|scope| {
+        let worker = scope.spawn(|| {
+            // Dropping the sender ends the wait below, also after a panic.
+            let _finished = finished;
+            work(Arc::clone(&is_canceled))
+        });
+        runtime.block_on(async {
+            tokio::select! {
+                _ = &mut has_finished => {}
+                () = stop.requested() => is_canceled.store(true, Ordering::Relaxed),
+            }
+        });
+        Ok(worker.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+    })
 }
 
 /// Reads standard input, and returns true when the input stops the process.

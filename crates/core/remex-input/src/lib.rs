@@ -22,6 +22,7 @@ pub mod private_file;
 pub mod resource;
 pub mod shell;
 pub mod size;
+pub mod suggest;
 pub mod temporary;
 pub mod text;
 pub mod time;

@@ -12,6 +12,7 @@ use super::{Finding, Tree};
 const CRATES: &[&str] = &[
     "app/remex-cli",
     "core/remex-consensus",
+    "app/remex-daemon",
     "api/remex-dialects",
     "core/remex-engine",
     "api/remex-etcd",

@@ -57,6 +57,7 @@ const LIBRARY_RULES: &[LibraryRule] = &[
             "remex-bench",
             "remex-client",
             "remex-cli",
+            "remex-daemon",
             "remex-testkit",
             "remex-tls",
             "comparison",

@@ -4,10 +4,10 @@ use std::ffi::OsString;
 
 use clap::error::{ContextKind, ContextValue, Error, ErrorKind};
 use clap::{Command, CommandFactory};
+use remex_input::suggest::closest;
 
 use super::etcdctl;
 use crate::commands::Cli;
-use crate::terminal::suggest::closest;
 
 /// Words of other programs, and the equivalent commands of Remex. The first column is the command before the word:
 /// `remex cluster nodes` means `remex cluster members`.

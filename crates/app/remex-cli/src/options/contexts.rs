@@ -9,12 +9,12 @@ use std::path::{Path, PathBuf};
 use remex_client::Endpoint;
 use remex_input::lookup::{self, Inaccessible};
 use remex_input::path::expand_home;
+use remex_input::suggest::closest;
 use remex_input::text::{self, Cause};
 use serde::Deserialize;
 
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::shell;
-use crate::terminal::suggest::closest;
 
 /// Maximum size of the file.
 const BYTES_MAX: u64 = 1024 * 1024;

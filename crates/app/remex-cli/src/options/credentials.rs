@@ -7,9 +7,9 @@ use std::sync::OnceLock;
 
 use remex_client::Token;
 use remex_input::text::{self, Cause};
+use remex_input::variable::{path_variable, variable};
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 
-use super::variables::{path_variable, variable};
 use crate::terminal::exit::Failure;
 use crate::terminal::output;
 use crate::terminal::target;

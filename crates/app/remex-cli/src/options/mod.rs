@@ -2,10 +2,10 @@
 
 pub(crate) mod contexts;
 pub(crate) mod credentials;
+pub(crate) mod etcd_source;
 pub(crate) mod message;
 pub(crate) mod target;
 mod tls;
-pub(crate) mod variables;
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -13,6 +13,7 @@ use std::time::Duration;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, ColorChoice};
 use remex_client::{Consistency, Endpoint, Moment};
+use remex_input::variable::variable;
 use remex_model::{Error, units};
 use remex_ops::json::Pointer;
 
@@ -127,7 +128,7 @@ impl Globals {
                 }
             })
         })?;
-        if let Some(text) = variables::variable(BASIC_AUTH).filter(|_| target.has_basic_auth) {
+        if let Some(text) = variable(BASIC_AUTH).filter(|_| target.has_basic_auth) {
             let (user, password) = text.split_once(':').ok_or_else(|| {
                 Failure::usage(format!("{BASIC_AUTH} has no colon")).hint(BASIC_AUTH_HINT)
             })?;

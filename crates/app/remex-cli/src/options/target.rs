@@ -11,12 +11,12 @@
 //! `--context` ignores all variables while `REMEX_ENDPOINTS` is set, because they belong to those nodes.
 
 use remex_client::Endpoint;
+use remex_input::variable::{path_variable, variable};
 
 use super::Globals;
 use super::contexts::{Context, Contexts};
 use super::credentials::TokenSource;
 use super::tls::TlsFiles;
-use super::variables::{path_variable, variable};
 use crate::terminal::exit::Failure;
 use crate::terminal::shell::DEFAULT_ENDPOINT;
 

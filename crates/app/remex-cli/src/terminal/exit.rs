@@ -6,6 +6,7 @@ use std::{fmt, io};
 
 use remex::OpenError;
 use remex_client::{Code, Error, Outcome};
+use remex_daemon::FailureKind;
 use rustix::process::Signal;
 
 use super::hints::TerminalHint;
@@ -121,11 +122,6 @@ impl Failure {
              the machine of a node: remex auth recover --data-dir DIR",
         )
     }
-
-    /// Marks a failure of the data or the disk of a node, which no option prevents.
-    pub(crate) fn of_data(self) -> Self {
-        Self { concerns_options: false, ..self }
-    }
 }
 
 /// Removes line breaks, so that a text from a server, a file or an argument cannot add lines.
@@ -185,6 +181,26 @@ impl From<OpenError> for Failure {
     }
 }
 
+impl From<remex_daemon::Failure> for Failure {
+    fn from(failure: remex_daemon::Failure) -> Self {
+        let exit = match failure.kind {
+            FailureKind::Usage => Exit::Usage,
+            FailureKind::Denied => Exit::Denied,
+            FailureKind::Protected => Exit::Protected,
+            FailureKind::Data | FailureKind::Other => Exit::Failure,
+            FailureKind::Interrupted => return Self::silent(Exit::Interrupted),
+        };
+        let concerns_options = failure.kind != FailureKind::Data;
+        Self { concerns_options, ..Self::new(exit, failure.message) }
+    }
+}
+
+impl From<remex_migrate::Failure> for Failure {
+    fn from(failure: remex_migrate::Failure) -> Self {
+        remex_daemon::Failure::from(failure).into()
+    }
+}
+
 fn exit_of(error: &Error) -> Exit {
     match (error.status, error.code.as_str()) {
         (Some(412), _) | (_, "lock_held" | "patch_failed") => Exit::ConditionFailed,
@@ -199,11 +215,7 @@ fn exit_of(error: &Error) -> Exit {
         (_, "would_lose_quorum") => Exit::Protected,
         _ if error.outcome == Outcome::Unknown => Exit::Unknown,
         (None, _) if error.code == Code::BAD_REQUEST => Exit::Usage,
-        (Some(429 | 502..=504), _) => Exit::Unavailable,
-        _ if error.code == Code::BAD_RESPONSE && error.is_transient() => Exit::Unavailable,
-        _ if [Code::UNREACHABLE, Code::CONNECTION_LOST, Code::TIMEOUT].contains(&error.code) => {
-            Exit::Unavailable
-        }
+        _ if error.is_unavailable() => Exit::Unavailable,
         _ => Exit::Failure,
     }
 }

@@ -8,7 +8,6 @@ pub(crate) mod help;
 pub(crate) mod hints;
 pub(crate) mod output;
 pub(crate) mod shell;
-pub(crate) mod suggest;
 mod table;
 pub(crate) mod target;
 mod text;

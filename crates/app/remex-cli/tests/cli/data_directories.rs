@@ -79,8 +79,9 @@ impl Machine {
         command
     }
 
+    /// Returns the exit code.
     #[track_caller]
-    fn assert_refused(&self, line: &str, part: &str) {
+    fn assert_refused(&self, line: &str, part: &str) -> Option<i32> {
         let mut command = self.command();
         command.args(line.split_whitespace()).current_dir(self.root.path());
         command.env("XDG_CONFIG_HOME", self.path("config"));
@@ -91,6 +92,7 @@ impl Machine {
         for harmful in ["delete", "rm -r", "another directory", "starts empty", "from a backup"] {
             assert!(!text.contains(harmful), "{line}: {text}");
         }
+        status.code()
     }
 
     #[track_caller]
@@ -170,7 +172,9 @@ fn files_of_another_user_only_need_chown() {
             machine.assert_refused(&format!("{ETCD} --check"), &remedy);
         });
     }
-    machine.while_foreign("config/remex", || machine.assert_refused("context ls", "chown"));
+    machine.while_foreign("config/remex", || {
+        machine.assert_refused("context ls", "chown");
+    });
 }
 
 #[test]
@@ -214,8 +218,20 @@ fn separate_log_without_its_data_directory_stops_the_start() {
 fn broken_link_hides_no_contexts_and_no_backups() {
     let machine = Machine::with_files(&["config/remex/config.toml", "backups/notes"]);
     for name in ["config", "config/remex/config.toml"] {
-        machine.while_unmounted(name, || machine.assert_refused("context ls", "mount its disk"));
+        machine.while_unmounted(name, || {
+            machine.assert_refused("context ls", "mount its disk");
+        });
     }
     let restore = format!("backup restore {} --data-dir d", machine.path("backups").display());
-    machine.while_unmounted("backups", || machine.assert_refused(&restore, "mount its disk"));
+    machine.while_unmounted("backups", || {
+        machine.assert_refused(&restore, "mount its disk");
+    });
+}
+
+#[test]
+fn data_of_etcd_ends_a_start_with_the_code_that_prevents_restarts() {
+    let machine = Machine::with_files(&["d/member/snap/db"]);
+    for line in [SERVE, ETCD] {
+        assert_eq!(machine.assert_refused(line, "etcd"), Some(9), "{line}");
+    }
 }

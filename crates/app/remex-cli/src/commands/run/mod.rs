@@ -1,4 +1,4 @@
-//! Commands that run nodes. They all use [`crate::server`], in this process or in child processes.
+//! Commands that run nodes. They all use [`crate::process`], in this process or in child processes.
 
 pub(super) mod dev;
 pub(super) mod imitate;

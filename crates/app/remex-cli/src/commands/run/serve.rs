@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use remex_daemon::settings::Flags;
 
 use crate::options::Globals;
-use crate::server::settings::Flags;
-use crate::server::{self, RunOptions};
+use crate::process::{self, RunOptions};
 use crate::stop::Input;
 use crate::terminal::exit::Failure;
 
@@ -58,6 +58,6 @@ impl Serve {
     pub(crate) fn run(self, globals: &Globals) -> Result<(), Failure> {
         let input = if self.exit_with_parent { Input::EndStops } else { Input::Ignored };
         let options = RunOptions { config: self.config, input, ..RunOptions::default() };
-        server::run(self.flags, options, globals)
+        process::run(self.flags, options, globals)
     }
 }

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
 use jiff::Timestamp;
+use remex_daemon::subject::with_host_name;
+use remex_daemon::writable::check_writable;
 use remex_input::lookup;
 use remex_model::auth::Name;
 use remex_model::check_node_name;
@@ -13,8 +15,6 @@ use remex_tls::{Authority, CA_VALIDITY, Certificate, Files, Kind, Subject, VALID
 
 use crate::commands::dry_run::{self, DryRun};
 use crate::options::Globals;
-use crate::server::subject::with_host_name;
-use crate::server::writable::check_writable;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 use crate::terminal::shell;

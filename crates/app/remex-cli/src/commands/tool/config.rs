@@ -3,13 +3,13 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use remex_daemon::check;
+use remex_daemon::settings::{Flags, Layers, LogFormat, Server, shown};
 use serde_json::json;
 
 use crate::commands::transfer::counted;
 use crate::options::Globals;
-use crate::server::check;
-use crate::server::logs::{LogFormat, Logs};
-use crate::server::settings::{Flags, Layers, Server, shown};
+use crate::process::logs::Logs;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 
@@ -93,9 +93,12 @@ impl Sources {
         let problems = match Layers::read(self.flags, file.as_deref()) {
             Ok(layers) => {
                 let problems = check::run(&layers, None, None).problems;
-                problems.iter().map(|it| shown::redacted(&layers, &it.message)).collect()
+                problems
+                    .iter()
+                    .map(|it| Failure::from(shown::redacted(&layers, it)).message)
+                    .collect()
             }
-            Err(failure) => vec![failure.message],
+            Err(failure) => vec![Failure::from(failure).message],
         };
         if let Ok((_, queue)) = logs {
             queue.flush();
@@ -129,8 +132,6 @@ impl Sources {
             output::write(output::table(&["SETTING", "VALUE", "SOURCE"], rows).as_bytes())?;
         }
         layers.warnings().iter().for_each(|warning| globals.note(warning));
-        server
-            .map(drop)
-            .map_err(|it| Failure { message: shown::redacted(&layers, &it.message), ..it })
+        server.map(drop).map_err(|it| Failure::from(shown::redacted(&layers, &it)))
     }
 }

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use clap::{Args, Subcommand};
 use remex_input::lookup;
+use remex_input::variable::variable;
 use serde_json::{Value, json};
 
 use crate::commands::dry_run::{self, DryRun};
@@ -11,7 +12,6 @@ use crate::options::Globals;
 use crate::options::contexts::{self, Context as Stored, Contexts, Nodes};
 use crate::options::credentials::read_token;
 use crate::options::target::{default_context, endpoints_variable};
-use crate::options::variables::variable;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 use crate::terminal::shell;

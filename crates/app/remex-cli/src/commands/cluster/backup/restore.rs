@@ -8,6 +8,7 @@ use clap::Args;
 use remex::OpenError;
 use remex::backup::BackupFile;
 use remex::offline::{self, Coverage, REVIVED_LEASE_MS, Rewound};
+use remex_daemon::writable::check_writable;
 use remex_model::{Moment, Unit};
 
 use super::report::{api_time, describe_coverage, local_time};
@@ -17,7 +18,6 @@ use crate::commands::cluster::snapshot::restore::{check_empty, check_name, print
 use crate::commands::dry_run::{self, DryRun};
 use crate::commands::transfer::counted;
 use crate::options::{self, Globals};
-use crate::server::writable::check_writable;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 use crate::terminal::shell;

@@ -17,6 +17,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use remex_client::{DeletePrefix, Deleted};
+use remex_daemon::settings::SourceOptions;
 use remex_document::Format as DocumentFormat;
 use remex_input::lookup;
 use remex_migrate::import::{
@@ -31,9 +32,8 @@ use super::snapshot::restore::{check_empty, check_name};
 use super::snapshot::verify::read_start;
 use crate::commands::dry_run;
 use crate::commands::transfer::counted;
-use crate::options::Globals;
+use crate::options::{Globals, etcd_source};
 use crate::requester::Requester;
-use crate::server::mirror::SourceOptions;
 use crate::stop::{Input, Stop};
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
@@ -268,7 +268,7 @@ impl Import {
         }
         check_name(self.name.as_deref())?;
         self.data_dir.as_deref().map_or(Ok(()), check_empty)?;
-        self.data_dir.as_deref().map_or(Ok(()), crate::server::writable::check_writable)?;
+        self.data_dir.as_deref().map_or(Ok(()), remex_daemon::writable::check_writable)?;
         if self.replace && !self.dry_run && !globals.yes && io::stdin().is_terminal() {
             // The question names the context only after its selection.
             globals.target()?;
@@ -278,7 +278,9 @@ impl Import {
         }
         // Ctrl-C at a prompt must end the program, so the handlers come later.
         let etcd = match source {
-            SourceKind::Etcd => Some(self.access.open(&self.source.join(",")).await?),
+            SourceKind::Etcd => {
+                Some(etcd_source::open(&self.access, &self.source.join(",")).await?)
+            }
             SourceKind::Snapshot | SourceKind::Keys(_) => None,
         };
         let etcd = match etcd {

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use remex::offline::{self, SnapshotError};
+use remex_daemon::writable::check_writable;
 use remex_input::lookup;
 use remex_migrate::export::{Export, Exported, NOT_IN_ETCD};
 use tokio::sync::oneshot;
@@ -15,7 +16,6 @@ use super::verify;
 use crate::commands::cluster::backup::source::in_thread;
 use crate::commands::dry_run::{self, DryRun};
 use crate::options::Globals;
-use crate::server::writable::check_writable;
 use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
 use crate::terminal::shell;

@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use remex::OpenError;
 use remex::offline::{self, NewCluster};
+use remex_daemon::writable::check_writable;
 use remex_input::lookup;
 
 use super::verify;
 use crate::commands::dry_run::{self, DryRun};
 use crate::options::Globals;
-use crate::server::writable::check_writable;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 use crate::terminal::shell;

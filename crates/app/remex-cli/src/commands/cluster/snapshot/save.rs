@@ -8,6 +8,7 @@ use std::time::Duration;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use remex_client::{Call, Consistency, SavedSnapshot, Snapshot};
+use remex_daemon::writable::check_writable;
 use remex_input::lookup;
 use remex_input::temporary::Temporary;
 use tempfile::NamedTempFile;
@@ -17,7 +18,6 @@ use tokio::time::timeout;
 use crate::commands::dry_run::{self, DryRun};
 use crate::options::Globals;
 use crate::requester::Requester;
-use crate::server::writable::check_writable;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 

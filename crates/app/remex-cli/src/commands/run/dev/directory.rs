@@ -15,12 +15,12 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use remex::offline::{Contents, list_dev_nodes};
+use remex_daemon::settings::cluster_file::{Line, parse};
 use remex_input::lookup::{self, Need};
 use remex_tls::{Authority, Files};
 
 use super::layout::{Layout, Member, local};
 use super::ports::{Ports, Purpose};
-use crate::server::settings::cluster_file::{Line, parse};
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::shell;
 

@@ -3,12 +3,12 @@
 use std::path::Path;
 
 use remex_client::{ClientTls, Endpoint};
+use remex_daemon::settings::{self, JOIN_TOKEN_VARIABLE};
 use remex_dialects::Dialect;
 use remex_input::lookup;
 
 use super::directory::Directory;
 use super::layout::{Layout, Member, local};
-use crate::server::settings::{self, JOIN_TOKEN_VARIABLE};
 use crate::terminal::exit::Failure;
 
 /// The data that `remex dev` needs to start the nodes of a cluster.

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use remex_daemon::settings::LogFilter;
 use remex_dialects::Dialect;
 use remex_input::temporary::Temporary;
 use remex_model::check_node_name;
@@ -16,7 +17,6 @@ use super::tmux::Session;
 use super::{sample, supervise, write};
 use crate::options::Globals;
 use crate::runtime;
-use crate::server::logs::LogFilter;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::{output, shell};
 

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use clap::ColorChoice;
 use remex_client::{Call, Client, Endpoint};
+use remex_daemon::settings;
 use remex_input::lookup;
 use tokio::io::{AsyncBufReadExt, AsyncRead, BufReader};
 use tokio::process::{Child, Command};
@@ -21,7 +22,6 @@ use super::launch::{self, Cluster};
 use super::layout::Member;
 use super::{banner, sample};
 use crate::runtime;
-use crate::server::settings;
 use crate::stop::{Input, Stop};
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Label};

@@ -24,13 +24,13 @@ mod serve_options;
 use std::ffi::OsString;
 
 use clap::{Args, ColorChoice};
+use remex_daemon::settings;
 use remex_dialects::{CommandLine, IMITATED_STORES, ImitatedStore, UsageError};
 use remex_input::hint::FrontEnd;
 
 use self::machine::ThisMachine;
 use self::serve_options::ServeOptions;
 use crate::options::Globals;
-use crate::server::settings;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::help::fitted;
 use crate::terminal::output;

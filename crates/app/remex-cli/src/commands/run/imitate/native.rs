@@ -3,11 +3,11 @@
 
 use std::path::Path;
 
+use remex_daemon::settings::{self, Flags, Layers, cluster_file};
 use remex_dialects::{JoinRequest, Plan, RunMode};
 use remex_model::Limits;
 
 use super::serve_options::ServeOptions;
-use crate::server::settings::{self, Flags, Layers, cluster_file};
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::shell;
 

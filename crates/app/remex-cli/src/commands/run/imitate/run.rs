@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use remex::{Node, offline};
 use remex_client::{Call, Client, Method};
+use remex_daemon::foreign_files;
+use remex_daemon::settings::Flags;
 use remex_dialects::{JoinRequest, Plan, RunMode};
 use remex_input::lookup;
 use remex_input::path::expand_home;
@@ -16,9 +18,8 @@ use tokio::time::sleep;
 use super::native;
 use super::serve_options::ServeOptions;
 use crate::options::Globals;
+use crate::process;
 use crate::runtime;
-use crate::server::settings::Flags;
-use crate::server::{self, foreign_files};
 use crate::stop::Input;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output;
@@ -42,11 +43,11 @@ pub(super) fn run(plan: Plan, options: &ServeOptions, globals: &Globals) -> Resu
                 .remedy("name a writable directory, or create the directory yourself")
         })?;
     }
-    let mut run = server::RunOptions {
+    let mut run = process::RunOptions {
         config: options.config.clone(),
         input: if options.exit_with_parent { Input::EndStops } else { Input::Ignored },
         notes: native::notes(&plan, globals.quiet),
-        ..server::RunOptions::default()
+        ..process::RunOptions::default()
     };
     let flags = Flags(plan.settings.clone());
     let data_dir = Path::new(plan.setting("data-dir").unwrap_or_default());
@@ -67,13 +68,13 @@ pub(super) fn run(plan: Plan, options: &ServeOptions, globals: &Globals) -> Resu
             return output::line(done);
         }
     }
-    server::run(flags, run, globals)
+    process::run(flags, run, globals)
 }
 
 /// Creates a cluster of one node in the data directory, and stops the node. Does not change the data
 /// directory of a member.
 fn create_cluster(flags: Flags, config: Option<&Path>) -> Result<(), Failure> {
-    let (layers, server) = server::read(flags, config)?;
+    let (layers, server) = remex_daemon::settings::read(flags, config)?;
     let mut config = server.node;
     config.client_url = server.advertise.unwrap_or_default();
     if offline::is_member(&config.data_dir) {
@@ -81,8 +82,9 @@ fn create_cluster(flags: Flags, config: Option<&Path>) -> Result<(), Failure> {
     }
     foreign_files::check(&config, &layers.files())?;
     runtime::build(Builder::new_multi_thread().worker_threads(1).enable_all())?.block_on(async {
-        let node = Box::pin(Node::open(config)).await.map_err(server::not_opened)?;
-        node.shutdown().await.map_err(server::failed)
+        let node = Box::pin(Node::open(config)).await.map_err(remex_daemon::Failure::from)?;
+        node.shutdown().await.map_err(remex_daemon::Failure::from)?;
+        Ok(())
     })
 }
 

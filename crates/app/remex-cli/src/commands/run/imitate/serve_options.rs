@@ -6,9 +6,9 @@
 use std::path::PathBuf;
 
 use clap::{CommandFactory, Parser};
+use remex_daemon::settings::{self, Flags};
 
 use crate::options::Globals;
-use crate::server::settings::{self, Flags};
 use crate::terminal::exit::Failure;
 
 /// The options of `remex serve`.

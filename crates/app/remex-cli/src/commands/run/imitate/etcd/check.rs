@@ -1,7 +1,9 @@
 //! `remex as etcd --check`: reports what will differ from etcd, and what would stop the start. It changes nothing.
 //! `--prepare` does the same, and keeps the converted data.
 
-use remex_migrate::adopt::Rehearsal;
+use remex_daemon::check::{self, AdoptionCheck, Rehearse};
+use remex_daemon::settings::{Flags, Layers, LogFormat, shown};
+use remex_migrate::adopt::{Progress, Rehearsal};
 use serde::Serialize;
 
 use super::given::Given;
@@ -10,9 +12,8 @@ use super::table::Support;
 use crate::commands::run::imitate::serve_options::ServeOptions;
 use crate::commands::transfer::counted;
 use crate::options::Globals;
-use crate::server::check;
-use crate::server::logs::{LogFormat, Logs};
-use crate::server::settings::{Flags, Layers, shown};
+use crate::process::logs::Logs;
+use crate::stop::until_stopped;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 
@@ -77,35 +78,35 @@ impl Report {
         let defaults = DEFAULTS.iter().filter(|(name, _)| given.get(name).is_none());
         report.differences.extend(defaults.map(|(name, text)| format!("without --{name}: {text}")));
         if let Err(problem) = report.check_start(given, options) {
-            report.problems.push(problem);
+            report.problems.push(problem.message);
         }
         Self { valid: report.problems.is_empty(), ..report }
     }
 
     /// Checks a start with `--adopt`, so that the unchanged command line of etcd shows what the swap will do.
-    fn check_start(&mut self, mut given: Given, options: &ServeOptions) -> Result<(), String> {
+    fn check_start(&mut self, mut given: Given, options: &ServeOptions) -> Result<(), Failure> {
         let adopts = plan::with_options(&given, &options.flags)
             .is_ok_and(|(.., adoption)| adoption.is_some());
         given.values.insert("adopt", "true".to_owned());
-        let (plan, etcd, adoption) =
-            plan::with_options(&given, &options.flags).map_err(|failure| failure.message)?;
+        let (plan, etcd, adoption) = plan::with_options(&given, &options.flags)?;
         (self.notes, self.needs_adopt) = (plan.remarks, adoption.is_some() && !adopts);
-        let layers = Layers::read(Flags(plan.settings), options.config.as_deref());
-        let layers = layers.map_err(|failure| failure.message)?;
+        let layers = Layers::read(Flags(plan.settings), options.config.as_deref())?;
         if self.wants_preparation && adoption.is_none() {
-            return Err(
-                "--data-dir has no data of etcd to prepare; use the same --data-dir as etcd"
-                    .to_owned(),
-            );
+            return Err(Failure::usage(
+                "--data-dir has no data of etcd to prepare; use the same --data-dir as etcd",
+            ));
         }
         let keeps = self.wants_preparation && self.problems.is_empty();
         let kind = if keeps { Rehearsal::Prepare } else { Rehearsal::Check };
-        let findings = check::run(&layers, Some(etcd), adoption.as_ref().map(|it| (it, kind)));
+        let rehearsal =
+            adoption.as_ref().map(|adoption| AdoptionCheck { adoption, kind, supervise });
+        let findings = check::run(&layers, Some(etcd), rehearsal);
         self.prepared = findings.is_prepared;
         self.data = findings.data;
         self.notes.extend(findings.notes);
         let problems = findings.problems.iter();
-        self.problems.extend(problems.map(|it| shown::redacted(&layers, &it.message)));
+        self.problems
+            .extend(problems.map(|it| Failure::from(shown::redacted(&layers, it)).message));
         Ok(())
     }
 
@@ -134,6 +135,12 @@ impl Report {
         };
         format!("{}{verdict}{effect}\n", sections.collect::<String>())
     }
+}
+
+/// Runs a rehearsal with progress on standard error, until it ends or a signal cancels it.
+fn supervise(rehearse: &Rehearse<'_>) -> Result<Vec<String>, remex_daemon::Failure> {
+    let ended = until_stopped(|is_canceled| rehearse(Progress::new(output::note, is_canceled)));
+    ended.map_err(|failure| remex_daemon::Failure::other(failure.message))?
 }
 
 /// Returns one line for all given options that share a row of the table.

@@ -14,13 +14,13 @@ mod tls;
 mod urls;
 mod yaml;
 
+use remex_daemon::settings::Flags;
 use remex_input::hint::FrontEnd;
 
 use self::given::Given;
 use super::serve_options::{self, ServeOptions};
 use crate::options::Globals;
-use crate::server::settings::Flags;
-use crate::server::{self, RunOptions};
+use crate::process::{self, RunOptions};
 use crate::stop::Input;
 use crate::terminal::exit::Failure;
 use crate::terminal::{help, output};
@@ -60,7 +60,7 @@ pub(super) fn run(words: Vec<String>, globals: &Globals) -> Result<(), Failure> 
         etcd: Some(etcd),
         adoption,
     };
-    server::run(Flags(plan.settings), run, globals).map_err(|failure| {
+    process::run(Flags(plan.settings), run, globals).map_err(|failure| {
         match given.get("config-file").filter(|_| failure.concerns_options) {
             Some(path) => {
                 failure.remedy(format!("this node takes the options of etcd only from {path}"))

@@ -4,6 +4,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use remex::{Config, SpaceOptions, offline};
+use remex_daemon::etcd::EtcdSettings;
+use remex_daemon::settings::{self, Flags};
 use remex_dialects::Plan;
 use remex_input::path::expand_home;
 use remex_input::time::duration;
@@ -16,8 +18,6 @@ use super::given::Given;
 use super::tls::{self, Side};
 use super::urls::{self, Url, resolve_all, resolve_clients};
 use crate::commands::run::imitate::machine::ThisMachine;
-use crate::server::etcd::EtcdSettings;
-use crate::server::settings::{self, Flags};
 use crate::terminal::exit::Failure;
 
 /// The quota that etcd uses for the value 0.

@@ -150,7 +150,7 @@ mod tests {
             [names.join(", "), support.to_owned(), row.meaning()]
         });
         let heading = ["option", "in Remex", "meaning"];
-        crate::server::settings::reference::check("etcd-options.md", heading, rows);
+        remex_testkit::generated_table::check("etcd-options.md", heading, rows);
     }
 
     #[test]

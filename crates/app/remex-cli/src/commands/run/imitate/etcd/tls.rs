@@ -3,10 +3,10 @@
 use std::fmt::Display;
 use std::path::PathBuf;
 
+use remex_daemon::etcd::{ListenUrl, PortTls};
 use remex_tls::ForeignRules;
 
 use super::given::{CLIENT_NAMES, Given};
-use crate::server::etcd::{ListenUrl, PortTls};
 
 /// The options that name a file for TLS, without the prefix `peer-`.
 const FILES: [&str; 3] = ["cert-file", "key-file", "trusted-ca-file"];

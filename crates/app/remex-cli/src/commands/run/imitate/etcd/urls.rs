@@ -3,12 +3,12 @@
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
+use remex_daemon::etcd::{ClientAddress, ListenUrl};
 use remex_input::address::{Address, Scheme};
 use rustix::net::sockopt;
 use tokio::net::TcpSocket;
 
 use super::given::Given;
-use crate::server::etcd::{ClientAddress, ListenUrl};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Url {

@@ -10,12 +10,17 @@ use self::source::SourceFile;
 use crate::terminal::hints::TerminalHint;
 
 /// The code whose messages a user of `remex as` reads.
-const NODE_FOLDERS: [&str; 4] =
-    ["api/remex-migrate/", "core/remex-command/", "node/", "app/remex-cli/src/server/"];
+const NODE_FOLDERS: [&str; 5] = [
+    "api/remex-migrate/",
+    "core/remex-command/",
+    "node/",
+    "app/remex-daemon/",
+    "app/remex-cli/src/process/",
+];
 
 /// Parts of that code that name options of one known command line.
 const ONE_FRONT_END: [&str; 3] = [
-    "app/remex-cli/src/server/settings/definitions.rs",
+    "app/remex-daemon/src/settings/definitions.rs",
     "api/remex-migrate/src/adopt/mod.rs",
     "node/remex/src/monitor/checks.rs",
 ];

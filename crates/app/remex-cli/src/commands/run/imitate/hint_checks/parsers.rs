@@ -2,12 +2,12 @@
 
 use clap::error::{ContextKind, ErrorKind};
 use clap::{Command, CommandFactory, value_parser};
+use remex_daemon::settings;
 use remex_dialects::IMITATED_STORES;
 use remex_input::hint::FrontEnd;
 
 use super::super::etcd;
 use crate::commands::Cli;
-use crate::server::settings;
 use crate::terminal::front_page;
 
 /// Stands for a `{…}` of `format!`, which can be any words.

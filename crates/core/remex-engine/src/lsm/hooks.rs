@@ -34,7 +34,10 @@ impl Hooks {
 
 /// Asks the drop filter about a row of a table.
 pub(super) fn is_unneeded(filter: &DropFilter, key: &[u8], row: &[u8]) -> bool {
-    filter(key, if Reference::decode(row).is_some() { &[] } else { row }) && key < END
+    // A value in a value file is not read for the filter, which gets an empty one instead of the reference.
+    let value: &[u8] = if Reference::decode(row).is_some() { &[] } else { row };
+    // The row `END` has the engine's list of value files, so no filter may remove it.
+    filter(key, value) && key < END
 }
 
 impl Factory for Hooks {

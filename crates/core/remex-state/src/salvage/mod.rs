@@ -100,17 +100,23 @@ impl Salvage {
         salvage.may_have_had_users = !is_certain(engine, unreadable, &[rows::RULES, 0])?;
 
         let meta = salvage.mend_meta(engine, unreadable, membership)?;
-        write(engine, &keys::find_losses(engine, unreadable, meta.revision, &mut salvage.losses)?)?;
-        write(engine, &salvage.mend_leases_and_usage(engine)?)?;
+        let key_corrections =
+            keys::find_losses(engine, unreadable, meta.revision, &mut salvage.losses)?;
+        write(engine, &key_corrections)?;
+        drop(key_corrections);
+        let table_corrections = salvage.mend_leases_and_usage(engine)?;
+        write(engine, &table_corrections)?;
         Ok(salvage)
     }
 
-    /// Completes the state. Its used revisions must be skipped before, so that none of them stays readable after a loss.
+    /// Completes the state. Call `State::skip_revisions` first: dropping the history keeps the current revision readable, and
+    /// after a loss that must not be a revision which clients have seen.
     pub fn finish(mut self, state: &mut State<impl Engine>) -> Losses {
         if self.losses.is_history_lost {
             state.tables.meta.drop_history();
         }
         if self.may_have_had_users {
+            // Users require the same cluster version as leases.
             Arc::make_mut(&mut state.tables.meta.membership).raise_version(ClusterVersion::LEASES);
             let rules = Arc::make_mut(&mut state.tables.rules.current);
             self.losses.is_locked = !rules.is_enabled;

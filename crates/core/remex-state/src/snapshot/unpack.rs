@@ -22,10 +22,12 @@ pub fn unpack(
     mut reader: Reader<impl Read>,
     container: &mut dyn Container,
 ) -> Result<Outline, SnapshotError> {
-    let (header, mut outline) = (reader.header().clone(), Outline::default());
+    let header = reader.header().clone();
+    let mut outline = Outline::default();
     outline.revision = header.revision;
     outline.entry = (header.index, header.term);
     outline.voters = header.membership.voters().collect();
+    // The rest is a snapshot with all rows, but without the values that the container stores itself.
     let mut rest = Writer::new(container, header, reader.salt)?;
     for row in 0.. {
         let Some((key, mut value)) = reader.next_row()? else { break };
@@ -33,7 +35,9 @@ pub fn unpack(
         match (key.first(), rows::number(&key)) {
             (Some(&rows::CURRENT), _) => {
                 let record = Record::from(StoredRecord::decode("current", value.clone())?);
-                if container.add_key(row, &Key::new(key.slice(1..)), &record)? {
+                let stores_value = container.add_key(row, &Key::new(key.slice(1..)), &record)?;
+                if stores_value {
+                    // The value is the last field of a stored record, so the metadata remains.
                     value.truncate(value.len() - record.value.bytes.len());
                 }
             }
@@ -46,7 +50,9 @@ pub fn unpack(
             }
             (Some(&rows::LEASES), Some(id)) => {
                 let Lease { ttl_ms, stage, .. } = Lease::decode(value.clone())?;
-                container.add_lease(id, if stage == Stage::Live { ttl_ms } else { 0 })?;
+                // A container expects 0 for a lease that has ended but still has keys.
+                let ttl_ms = if stage == Stage::Live { ttl_ms } else { 0 };
+                container.add_lease(id, ttl_ms)?;
             }
             (Some(&rows::RULES), _) => rules::read_row(&mut outline.rules, &key, value.clone())?,
             (Some(&rows::DELETES), _) => {

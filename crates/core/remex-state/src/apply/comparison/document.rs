@@ -1,4 +1,6 @@
 //! [`Document`]: parsed JSON in one buffer of at most three times its size. A `serde_json::Value` can need 200 times its size.
+//!
+//! All results must equal those of `serde_json::Value`, because nodes of earlier releases apply the same entries with it.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -12,6 +14,7 @@ pub(super) const NUMBER: u8 = b'0';
 /// `true`, `false` or `null`.
 pub(super) const WORD: u8 = b'w';
 
+/// Size of the kind and the length in front of each value.
 pub(super) const HEAD_BYTES: usize = 5;
 
 /// Each value is `u8 kind, u32 length, content`. An array contains its elements, an object its names and values in turn, and
@@ -59,6 +62,7 @@ impl<'a> Part<'a> {
     /// Follows a JSON pointer (RFC 6901).
     pub(super) fn select(self, pointer: &str) -> Option<Self> {
         let mut tokens = pointer.split('/');
+        // A valid pointer is empty or starts with a slash.
         tokens.next().filter(|first| first.is_empty())?;
         tokens.try_fold(self, |part, token| match part.kind {
             OBJECT => {
@@ -66,6 +70,7 @@ impl<'a> Part<'a> {
                 let named = part.members().filter(|(other, _)| *other == name.as_bytes());
                 named.last().map(|(_, value)| value)
             }
+            // An index has no leading zero and no sign, which `parse` would accept.
             ARRAY if token == "0" || !token.starts_with(['0', '+']) => {
                 parts(part.content).nth(token.parse().ok()?)
             }
@@ -73,19 +78,27 @@ impl<'a> Part<'a> {
         })
     }
 
-    /// Compares two numbers or two strings. Returns `None` if two other values differ.
+    /// Returns the order of two numbers or two strings. Other values have no order, so the result is `Equal` or `None`.
     pub(super) fn compare(self, operand: Self) -> Option<Ordering> {
         // Embedded texts can nest too deeply for recursion.
         let mut open = Vec::new();
         let order = self.compare_top(operand, &mut open)?;
         while let Some(pairs) = open.last_mut() {
-            match pairs.next() {
-                Some((own, other)) if own?.compare_top(other, &mut open)?.is_ne() => return None,
-                Some(_) => {}
-                None => drop(open.pop()),
+            let Some((stored, expected)) = pairs.next() else {
+                open.pop();
+                continue;
+            };
+            let child_order = stored?.compare_top(expected, &mut open)?;
+            if child_order.is_ne() {
+                return None;
             }
         }
         Some(order)
+    }
+
+    /// Returns whether two arrays have the same number of elements. Unlike `count`, it stops at the end of the shorter one.
+    fn has_same_length(self, other: Self) -> bool {
+        parts(self.content).map(drop).eq(parts(other.content).map(drop))
     }
 
     /// Compares two values without their children, which it adds to `open`.
@@ -99,9 +112,7 @@ impl<'a> Part<'a> {
                 };
             }
             (STRING, STRING) => return Some(self.content.cmp(operand.content)),
-            (ARRAY, ARRAY)
-                if parts(self.content).map(drop).eq(parts(operand.content).map(drop)) =>
-            {
+            (ARRAY, ARRAY) if self.has_same_length(operand) => {
                 open.push(Box::new(parts(self.content).map(Some).zip(parts(operand.content))));
             }
             (OBJECT, OBJECT) => {
@@ -109,7 +120,8 @@ impl<'a> Part<'a> {
                 let mut pairs = BTreeMap::new();
                 pairs.extend(operand.members().map(|(name, value)| (name, (None, value))));
                 for (name, value) in self.members() {
-                    pairs.get_mut(name)?.0 = Some(value);
+                    let (stored, _) = pairs.get_mut(name)?;
+                    *stored = Some(value);
                 }
                 open.push(Box::new(pairs.into_values()));
             }
@@ -120,7 +132,7 @@ impl<'a> Part<'a> {
     }
 }
 
-/// The children of an operand, each after the stored child that must be equal to it.
+/// Pairs of a stored child and the operand's child that must equal it. The stored one is `None` if its object lacks the name.
 type Pairs<'a> = Box<dyn Iterator<Item = (Option<Part<'a>>, Part<'a>)> + 'a>;
 
 pub(super) fn parse_number(text: &[u8]) -> Option<Number> {

@@ -6,6 +6,9 @@ use remex_model::{ClusterId, DecodeError, Decoder, Encoder, Incarnation, Member,
 use crate::OpenError;
 use crate::disk::random;
 
+/// Size of an encoded member with empty texts: two ids, three lengths and a flag.
+const MEMBER_BYTES_MIN: usize = 2 * 8 + 3 * 4 + 1;
+
 /// The content of the file `identity` in the data directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Identity {
@@ -171,7 +174,7 @@ pub(crate) fn encode_all(members: &[Member], encoder: &mut Encoder<'_>) {
 
 /// Decodes the output of [`encode_all`].
 pub(crate) fn decode_all(decoder: &mut Decoder) -> Result<Vec<Member>, DecodeError> {
-    decoder.list(29, "number of members", Member::decode)
+    decoder.list(MEMBER_BYTES_MIN, "number of members", Member::decode)
 }
 
 #[cfg(test)]

@@ -121,12 +121,13 @@ fn check_disks(monitor: &Monitor, own: &MemberView, view: &ClusterView, report: 
         let cause = format!("A test write has waited {} s.", waited.as_secs());
         report.findings.push(disk_hangs(own, &cause, view));
     } else {
-        report.is_testing =
-            (disks.is_empty() && !probe.lacks_thread) || (waited > TEST_USUAL && slow.is_none());
-        if report.is_testing
-            || disks.is_empty()
-            || disks.iter().any(|disk| disk.fastest_sync.is_none())
-        {
+        // If the thread of the test cannot start, no result will arrive.
+        let awaits_first_result = disks.is_empty() && !probe.lacks_thread;
+        let may_have_become_slow = waited > TEST_USUAL && slow.is_none();
+        report.is_testing = awaits_first_result || may_have_become_slow;
+        let lacks_sync_time =
+            disks.is_empty() || disks.iter().any(|disk| disk.fastest_sync.is_none());
+        if report.is_testing || lacks_sync_time {
             report.skipped.push(Check::DiskSpeed.name().to_owned());
         }
         report.findings.extend(slow);

@@ -20,7 +20,8 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 /// Checks all members once per second while this node is the leader. Never returns.
 pub(crate) async fn run(local: Arc<LocalNode>) {
-    let (mut reason, mut started) = (String::new(), StartedNodes::new(Arc::clone(&local)));
+    let mut logged_reason = String::new();
+    let mut started = StartedNodes::new(Arc::clone(&local));
     loop {
         tokio::time::sleep(PAUSE).await;
         let Some(replica) = local.running_replica() else { continue };
@@ -35,12 +36,12 @@ pub(crate) async fn run(local: Arc<LocalNode>) {
         };
         if let Err(LeaderError::Error(error)) = done {
             let text = error.to_string();
-            if text != reason {
+            if text != logged_reason {
                 tracing::warn!(
                     target: LOG_TARGET,
                     reason = %text, "cannot update or replace a member, still retrying"
                 );
-                reason = text;
+                logged_reason = text;
             }
         }
         if started.add_all(&replica).await.is_err() {
@@ -62,7 +63,7 @@ async fn replace_member_without_disk(
 ) -> Result<(), LeaderError> {
     let cluster = &replica.cluster;
     let peers = cluster.peers();
-    for (member, part) in membership.members() {
+    for (member, voting_role) in membership.members() {
         let silent = |since: Option<Duration>| since.is_none_or(|since| since > GONE);
         let gone = peers
             .get(&member.id)
@@ -72,14 +73,14 @@ async fn replace_member_without_disk(
         }
         let address = &member.peer_address;
         let Ok(found) = local.describe_node(address).await else { continue };
-        let is_it = found.member.name == member.name && found.member.id != member.id;
-        if is_it && found.is_without_data(cluster.id) {
+        let is_successor = found.member.name == member.name && found.member.id != member.id;
+        if is_successor && found.is_without_data(cluster.id) {
             tracing::warn!(
                 target: LOG_TARGET,
                 member = %member.name, %address,
                 "member has lost its data; the node rejoins the cluster under a new node id"
             );
-            let role = match part.is_voter() || member.promote {
+            let role = match voting_role.is_voter() || member.promote {
                 true => MemberRole::Voter,
                 false => MemberRole::Learner,
             };
@@ -120,7 +121,7 @@ fn find_outdated_member(replica: &RunningReplica, membership: &Membership) -> Op
         let reported = Member { promote: member.promote, ..reported };
         // If a voter was added before its node started, the membership does not contain the random number of
         // its data directory. Then this number cannot be compared.
-        let is_it = reported.incarnation == member.incarnation || member.is_pending();
-        (is_it && reported != *member).then_some(reported)
+        let is_same_node = reported.incarnation == member.incarnation || member.is_pending();
+        (is_same_node && reported != *member).then_some(reported)
     })
 }

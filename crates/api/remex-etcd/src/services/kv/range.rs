@@ -30,6 +30,7 @@ pub(super) struct Read<'a> {
 
 pub(crate) async fn range(context: &Context, request: Encoded) -> Result<Reply, Status> {
     let read = Read::new(context, &request.decode()?).await?;
+    // Only a range in the order of its keys can be read in parts.
     let bytes_max = match read.query.is_in_key_order() {
         true => context.api.server.memory_bytes_max() / MEMORY_DIVISOR,
         false => usize::MAX,
@@ -47,7 +48,10 @@ impl<'a> Read<'a> {
     pub(super) async fn new(context: &'a Context, request: &RangeRequest) -> Result<Self, Status> {
         let consistency = match request.serializable {
             true => Consistency::Stale,
-            false => context.confirm_voter().await.map(|()| Consistency::Linearizable)?,
+            false => {
+                context.confirm_voter().await?;
+                Consistency::Linearizable
+            }
         };
         let (query, at) = (validate(request)?, revision(request));
         let keys = convert::range(&request.key, &request.range_end);
@@ -67,7 +71,8 @@ impl<'a> Read<'a> {
         };
         let (newest, selection) =
             range::read(call, (keys.clone(), *at), query, self.consistency, claim).await?;
-        let header = self.check_compaction().map(|()| context.header(newest))?;
+        self.check_compaction()?;
+        let header = context.header(newest);
         Ok(range_response::of_selection(header, selection))
     }
 
@@ -76,20 +81,21 @@ impl<'a> Read<'a> {
         let Self { context, keys, at, query, .. } = self;
         // Other requests must not wait for this memory while the range is measured.
         context.memory().take();
+        // This second attempt gets the full timeout, and does not count for a quota again.
         let call = context.call.restarted().with_follow_up(true);
         let sizes = (item_bytes as fn(&Item) -> usize, RESPONSE_BYTES_MAX);
         let measured =
             LongRange::measure(&call, (keys.clone(), *at), query, self.consistency, sizes);
         let (range, extent) =
             measured.await?.ok_or_else(|| Status::too_large(RESPONSE_BYTES_MAX))?;
-        if extent.memory_bytes <= context.api.server.memory_bytes_max()
-            && !range.has_history().await
-        {
-            // The next writes could remove the revision before its keys are sent.
+        let fits_in_memory = extent.memory_bytes <= context.api.server.memory_bytes_max();
+        if fits_in_memory && !range.has_history().await {
+            // The next writes could remove the revision before its last part is sent, so all keys are read at once.
             context.reserve(context.encoding.bytes(extent.memory_bytes), call.deadline()).await?;
             return self.in_memory(&call, usize::MAX).await;
         }
-        let header = self.check_compaction().map(|()| context.header(extent.newest))?;
+        self.check_compaction()?;
+        let header = context.header(extent.newest);
         Ok(range_response::of_long_range(header, (range, extent), context.encoding))
     }
 
@@ -154,8 +160,10 @@ pub(super) fn response(Selection { items, more, count, .. }: Selection) -> Range
     RangeResponse { header: None, kvs: kvs.collect(), more, count: convert::signed(count) }
 }
 
-/// Returns the revisions between two bounds, of which 0 means no bound. No key has the revision 0.
+/// Returns the revisions between two bounds, of which 0 means no bound.
 fn filter(min: i64, max: i64) -> RangeInclusive<u64> {
+    // No key has the revision 0, so a negative minimum selects all keys, and a negative maximum selects none.
     let bound = |revision| u64::try_from(revision).unwrap_or(0);
-    bound(min)..=if max == 0 { u64::MAX } else { bound(max) }
+    let last = if max == 0 { u64::MAX } else { bound(max) };
+    bound(min)..=last
 }

@@ -20,7 +20,7 @@ use super::response::{self, HandlerResult};
 use super::wire::DryRunBody;
 use crate::conventions::Problem;
 
-/// Parses a query that has only the switches `dry_run` and `pretty`.
+/// Parses a query that has only the switches `dry_run` and `pretty`, and returns them in this order.
 pub(super) fn switches(query: Option<&str>) -> Result<(bool, bool), Error> {
     let query = Query::parse(query, &["dry_run", "pretty"])?;
     Ok((query.flag("dry_run")?, query.flag("pretty")?))
@@ -50,9 +50,11 @@ pub(super) async fn describe(
     let Forecast { outcome, branches, .. } =
         call.check_write(command.clone(), wants_previous).await?;
     let (command, changes) = command.into_parts();
+    // A dry run whose condition does not hold ends here, with an error.
     let revision = convert::written(outcome, &command.conditions)?.revision;
     let call = &call.clone().with_follow_up(true);
     let body: DryRunBody = match &command.writes[..] {
+        // With the parameter `ttl`, the grant of a lease precedes a `Put` or a `SetLease`.
         [.., Write::Put { key, value, .. }] => keys::put(call, key, value).await?.into(),
         [Write::Delete { key }] => keys::delete(call, key).await?,
         [grant @ .., Write::SetLease { key, lease }] => keys::set_lease(key, *lease, grant).into(),
@@ -61,6 +63,7 @@ pub(super) async fn describe(
             keys::transaction(call, transaction, &branches).await?
         }
         [Write::Admin(write)] => settings::quota(&call.settings().await?.quotas, write).into(),
+        // The only other command that a handler passes is a change of settings.
         _ => {
             let stored = call.settings().await?;
             changes.iter().flat_map(|it| settings::change(&stored, it)).collect::<Vec<_>>().into()

@@ -18,8 +18,15 @@ const TEXT_CHARS_MAX: usize = 400;
 /// Width of the table of the nodes without their names.
 const FIGURES_COLUMNS: u16 = 66;
 
-/// The name of a chart, its newest value, its figure, and the format of this figure.
-type Chart = (&'static str, String, fn(&Load) -> Option<f64>, fn(f64) -> String);
+struct Chart {
+    name: &'static str,
+    /// The newest value, as the title shows it.
+    value: String,
+    /// Selects the number that the bars show.
+    figure: fn(&Load) -> Option<f64>,
+    /// Formats the maximum of these numbers.
+    format: fn(f64) -> String,
+}
 
 #[derive(Debug, Default)]
 pub(super) struct Screen {
@@ -60,9 +67,10 @@ impl Screen {
             return frame.render_widget(self.alert(), frame.area());
         };
         let rows = u16::try_from(live.members.len() + 1).unwrap_or(u16::MAX);
-        // Each chart has a title, and the prefixes keep at least three lines.
-        let chart_rows =
-            (frame.area().height.saturating_sub(rows).saturating_sub(10) / 2).clamp(2, 7);
+        // The head has two lines, the gaps have three, and five are left for the table of prefixes.
+        let spare_rows = frame.area().height.saturating_sub(rows).saturating_sub(2 + 3 + 5);
+        // A chart needs its title and at least one line of bars.
+        let chart_rows = (spare_rows / 2).clamp(2, 7);
         let [head, nodes, charts, prefixes] =
             Layout::vertical([Length(2), Length(rows), Length(2 * chart_rows), Fill(1)])
                 .spacing(1)
@@ -147,19 +155,39 @@ impl Screen {
             Some((median, p99)) => format!("{} (p50 {})", latency(p99), latency(median)),
             None => "-".to_owned(),
         };
-        let charts: [Chart; 4] = [
-            ("writes/s", rate(now.writes), |it| Some(it.writes), rate),
-            ("reads/s", rate(now.reads), |it| Some(it.reads), rate),
-            ("p99", latencies(now.write_p50_ms, now.write_p99_ms), |it| it.write_p99_ms, latency),
-            ("p99", latencies(now.read_p50_ms, now.read_p99_ms), |it| it.read_p99_ms, latency),
+        let charts = [
+            Chart {
+                name: "writes/s",
+                value: rate(now.writes),
+                figure: |it| Some(it.writes),
+                format: rate,
+            },
+            Chart {
+                name: "reads/s",
+                value: rate(now.reads),
+                figure: |it| Some(it.reads),
+                format: rate,
+            },
+            Chart {
+                name: "p99",
+                value: latencies(now.write_p50_ms, now.write_p99_ms),
+                figure: |it| it.write_p99_ms,
+                format: latency,
+            },
+            Chart {
+                name: "p99",
+                value: latencies(now.read_p50_ms, now.read_p99_ms),
+                figure: |it| it.read_p99_ms,
+                format: latency,
+            },
         ];
         let areas = Layout::vertical([Fill(1); 2])
             .areas::<2>(area)
             .map(|row| Layout::horizontal([Fill(1); 2]).spacing(2).areas::<2>(row));
         let colors = [Color::Cyan, Color::Magenta].into_iter().cycle();
-        for (((name, value, figure, format), area), color) in
-            charts.into_iter().zip(areas.into_iter().flatten()).zip(colors)
-        {
+        let areas = areas.into_iter().flatten();
+        for ((chart, area), color) in charts.into_iter().zip(areas).zip(colors) {
+            let Chart { name, value, figure, format } = chart;
             let [title, plot] = Layout::vertical([Length(1), Fill(1)]).areas(area);
             let newest = self.loads.iter().rev().take(plot.width.into());
             let values: Vec<f64> = newest.map(|load| figure(load).unwrap_or(0.0)).collect();
@@ -171,6 +199,7 @@ impl Screen {
                 );
             }
             frame.render_widget(Line::from(vec![format!("{name} ").into(), value.bold()]), title);
+            // A sparkline takes integers. Without the factor, a latency below 1 ms would have no bar.
             #[expect(
                 clippy::cast_possible_truncation,
                 clippy::cast_sign_loss,

@@ -57,10 +57,11 @@ impl Get {
     pub(super) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let get = self.parse(globals)?;
         let is_list = get.objects.name.is_none();
-        let mut offered = [Format::Table, Format::Yaml, Format::Json, Format::Ndjson, Format::Name];
-        if !is_list {
-            offered.swap(0, 1);
-        }
+        // The first format is the default.
+        let offered = match is_list {
+            true => [Format::Table, Format::Yaml, Format::Json, Format::Ndjson, Format::Name],
+            false => [Format::Yaml, Format::Table, Format::Json, Format::Ndjson, Format::Name],
+        };
         let format = output::choose(globals.output, &offered)?;
         let printed = self.print(get, format, globals).await?;
         if is_list && matches!(format, Format::Yaml | Format::Json) {
@@ -142,12 +143,16 @@ struct Printed {
     notes: BTreeSet<String>,
 }
 
+/// Adds a hint to an error. For a missing object, it is the `kube log` command with the same selection.
 fn explain(error: remex_client::Error, objects: &KubeObjects, globals: &Globals) -> Failure {
+    if !error.is_not_found() {
+        return changes::explain(error);
+    }
     let KubeObjects { kind, name, namespace, etcd_prefix, .. } = objects;
     let kind = kind.as_deref().unwrap_or_default();
     let words = match name {
-        _ if !error.is_not_found() => return changes::explain(error),
         Some(name) => vec![format!("{kind}/{name}")],
+        // `Scope::select` passes several objects as `KIND/NAME,KIND/NAME`.
         None if kind.contains('/') => kind.split(',').map(str::to_owned).collect(),
         // Without a name, the namespace is unknown, and the node has the hint.
         None => return error.into(),
@@ -182,11 +187,17 @@ fn format_item(object: Value, is_first: bool, format: Format) -> String {
     start.to_owned() + &to_yaml(&Value::Array(vec![object]))
 }
 
+/// Formats the text after the last item. An empty list also needs the fields that [`format_item`] prints before the first one.
 fn format_end(is_empty: bool, format: Format) -> String {
     let mut rest = json!({ "kind": "List", "metadata": { "resourceVersion": "" } });
     if is_empty {
-        (rest["apiVersion"], rest["items"]) = (json!("v1"), json!([]));
+        rest["apiVersion"] = json!("v1");
+        rest["items"] = json!([]);
     }
     let text = format_object(&rest, format);
-    if format == Format::Json && !is_empty { text.replacen('{', "\n    ],", 1) } else { text }
+    if format == Format::Json && !is_empty {
+        // The outer object is already open, so the end of `items` replaces the opening brace.
+        return text.replacen('{', "\n    ],", 1);
+    }
+    text
 }

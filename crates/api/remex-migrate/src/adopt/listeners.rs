@@ -21,29 +21,36 @@ pub(super) async fn differ_from_etcd(listeners: &[SocketAddr], advertised: &str)
     })
 }
 
-/// Returns a warning if the advertised address has a host name, and that leads to none of `listeners`.
-pub(super) async fn check_name(listeners: &[SocketAddr], advertised: &str) -> Option<String> {
-    if advertised.parse::<SocketAddr>().is_ok() {
+/// Returns a warning if a connection to the advertised address reaches none of `listeners` without a proxy.
+pub(super) fn check_advertised(listeners: &[SocketAddr], advertised: &str) -> Option<String> {
+    let targets = remex_tls::dns::resolve_blocking(advertised).unwrap_or_default();
+    if listeners.iter().any(|listener| can_lead_to(advertised, &targets, *listener)) {
         return None;
     }
-    let mut targets = remex_tls::dns::resolve(advertised).await.ok()?;
-    // Only this machine resolves its name to a loopback address.
-    targets.retain(|target| !target.ip().is_loopback());
-    let first = targets.first()?;
-    let is_reached = |own: &SocketAddr| own.ip().is_unspecified() || targets.contains(own);
-    if listeners.iter().any(is_reached) {
-        return None;
-    }
-    Some(format!("warning: {advertised} leads to {first}, which is not in --listen-peer-urls"))
+    let resolved = targets.first().map(SocketAddr::to_string).filter(|it| it != advertised);
+    let resolved = resolved.map(|it| format!(" (here {it})")).unwrap_or_default();
+    Some(format!(
+        "warning: other members will connect to {advertised}{resolved}, which is not in \
+         --listen-peer-urls; they wait until that address leads here"
+    ))
 }
 
-/// Returns whether a connection to an advertised address can reach a listener without a proxy.
-pub(super) fn can_lead_to(address: &str, listen: SocketAddr) -> bool {
-    let has_host = match address.parse::<SocketAddr>() {
-        Ok(target) => listen.ip().is_unspecified() || target.ip() == listen.ip(),
-        Err(_) => address.starts_with("localhost:") || !listen.ip().is_loopback(),
-    };
-    has_host && address.ends_with(&format!(":{}", listen.port()))
+/// `targets` are the addresses to which this machine resolves `advertised`.
+fn can_lead_to(advertised: &str, targets: &[SocketAddr], listener: SocketAddr) -> bool {
+    if !advertised.ends_with(&format!(":{}", listener.port())) {
+        return false;
+    }
+    if listener.ip().is_unspecified() {
+        return true;
+    }
+    let is_host_name =
+        advertised.parse::<SocketAddr>().is_err() && !advertised.starts_with("localhost:");
+    if is_host_name && listener.ip().is_loopback() {
+        return false;
+    }
+    // A machine often resolves its own name to loopback, which does not show what the other machines get.
+    let is_unknown = is_host_name && targets.iter().all(|target| target.ip().is_loopback());
+    is_unknown || targets.contains(&listener)
 }
 
 #[cfg(test)]
@@ -52,18 +59,28 @@ mod tests {
 
     #[test]
     fn address_needs_the_port_and_the_ip_of_a_listener() {
-        for (address, listen, expected) in [
+        for (address, listen, is_reached) in [
             ("10.0.0.3:2380", "0.0.0.0:2380", true),
             ("10.0.0.3:2380", "10.0.0.3:2381", false),
             ("10.0.0.3:2380", "10.0.0.4:2380", false),
-            ("three:2380", "10.0.0.4:2380", true),
-            ("three:2380", "127.0.0.1:2380", false),
+            ("[::ffff:10.0.0.3]:2380", "10.0.0.3:2380", true),
         ] {
-            assert_eq!(
-                can_lead_to(address, listen.parse().unwrap()),
-                expected,
-                "{address} {listen}"
-            );
+            let warning = check_advertised(&[listen.parse().unwrap()], address);
+            assert_eq!(warning.is_none(), is_reached, "{address} {listen}");
+        }
+    }
+
+    #[test]
+    fn address_of_a_name_counts_unless_it_is_loopback() {
+        for (target, listen, is_reached) in [
+            ("10.0.0.3:2380", "10.0.0.3:2380", true),
+            ("10.0.0.3:2380", "10.0.0.4:2380", false),
+            ("127.0.1.1:2380", "10.0.0.4:2380", true),
+            ("127.0.1.1:2380", "127.0.1.1:2380", false),
+        ] {
+            let found =
+                can_lead_to("three:2380", &[target.parse().unwrap()], listen.parse().unwrap());
+            assert_eq!(found, is_reached, "{target} {listen}");
         }
     }
 }

@@ -323,13 +323,12 @@ impl Adoption {
                 )));
         }
         let has_old_keys = member.has_old_keys().map_err(|error| self.unreadable(error))?;
-        let has_peer_tls = member.has_peer_tls().map_err(|error| self.unreadable(error))?;
         let state = member.read_state().map_err(|error| match error.kind() {
             io::ErrorKind::Other => self.refuse(error).remedy(FLUSH),
             _ => self.unreadable(error),
         });
         let summary = state.as_ref().ok().map(|state| member.summarize(state));
-        let EtcdMember { cluster, id, members, term, last, applied, .. } = member;
+        let EtcdMember { cluster, id, members, term, last, applied, has_peer_tls, .. } = member;
         // Directories that were restored from snapshots of etcd all have the same log, so only the revision distinguishes them.
         let revision = state.as_ref().map_or(0, EtcdSnapshot::revision);
         let (last_term, last_index) = last;

@@ -89,7 +89,6 @@ impl Peers<'_> {
             report.abandoned_address = Some(own_member.peer_address.clone());
             return Ok(report);
         }
-        report.lines.extend(listeners::check_name(self.listeners, &own_member.peer_address).await);
         let own = match self.fetch_own(own_member).await {
             Ok(own) => own,
             Err(error) => {

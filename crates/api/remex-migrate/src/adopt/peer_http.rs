@@ -52,6 +52,9 @@ async fn send(socket: TcpStream, tls: Option<&NodeTls>, request: &str) -> io::Re
 
 /// The allowed names and the revocation list refuse a certificate after the handshake. That counts like a failed handshake.
 fn mark_refusal(error: io::Error) -> io::Error {
+    if let Some(reason) = remex_tls::explain_peer_failure(&error, "this node", "that member") {
+        return io::Error::new(io::ErrorKind::InvalidData, reason);
+    }
     match error.kind() {
         io::ErrorKind::Other => io::Error::new(io::ErrorKind::InvalidData, error),
         _ => error,

@@ -25,7 +25,7 @@ use remex_input::text::counted;
 use remex_model::{MemberRole, Revision};
 
 use super::convert::Converter;
-use super::listeners::{can_lead_to, is_in_use};
+use super::listeners::{check_advertised, is_in_use};
 use super::progress::Progress;
 use super::{Adoption, DATABASE, FOLDER, Found, SAME_DIRECTORIES, agreement, compare, peer_hashes};
 use crate::Failure;
@@ -424,13 +424,8 @@ fn describe_members(origin: &Origin, listeners: &[SocketAddr]) -> Vec<String> {
     let Origin { id, cluster, members, .. } = origin;
     let mut lines = vec![format!("this node will be the member {id} of the cluster {cluster}")];
     for (member, role) in members {
-        let is_reached = |listener: &SocketAddr| can_lead_to(&member.peer_address, *listener);
-        if member.id == *id && !listeners.iter().any(is_reached) {
-            lines.push(format!(
-                "warning: other members will connect to {}, which is not in --listen-peer-urls; \
-                 they wait until that address leads here",
-                member.peer_address
-            ));
+        if member.id == *id {
+            lines.extend(check_advertised(listeners, &member.peer_address));
         }
         if member.id == *id || *role != MemberRole::Voter {
             continue;

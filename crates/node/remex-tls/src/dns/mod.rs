@@ -81,13 +81,17 @@ fn parse(address: &str) -> Result<Target<'_>, LookupError> {
     let port = port.parse().map_err(|_not_a_port| invalid())?;
     let host = host.trim_matches(['[', ']']);
     Ok(match host.parse::<IpAddr>() {
-        Ok(ip) => Target::Ip(SocketAddr::new(ip, port)),
+        // A system with `bindv6only` cannot connect to an IPv4 address in the form `::ffff:10.0.0.1`.
+        Ok(ip) => Target::Ip(SocketAddr::new(ip.to_canonical(), port)),
         Err(_) => Target::Name { host, port },
     })
 }
 
 fn with_port(mut addresses: Vec<SocketAddr>, port: u16) -> Vec<SocketAddr> {
-    addresses.iter_mut().for_each(|address| address.set_port(port));
+    for address in &mut addresses {
+        address.set_ip(address.ip().to_canonical());
+        address.set_port(port);
+    }
     addresses
 }
 

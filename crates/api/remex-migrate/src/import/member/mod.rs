@@ -56,6 +56,8 @@ pub struct EtcdMember {
     pub id: NodeId,
     /// All members. A member has no name until its first start.
     pub members: Vec<(Member, MemberRole)>,
+    /// Whether the other members use TLS to connect to this one.
+    pub(crate) has_peer_tls: bool,
     /// The highest term that it has seen.
     pub term: Term,
     /// The last entry of its log.
@@ -113,13 +115,14 @@ impl EtcdMember {
         let Buckets { applied, members: stored_members, alarms, is_release_3_5 } =
             Buckets::read(&file).map_err(in_file(database))?;
         let log = Log::read(log_dir, applied)?;
-        let members = cluster::find_members(&log, &stored_members, snapshot_folder(database))?;
+        let found = cluster::find_members(&log, &stored_members, snapshot_folder(database))?;
         // etcd can apply a committed entry before it has written that entry to its own log.
         let last_index = log.last.index.max(applied);
         Ok(Self {
             cluster: ClusterId(log.owner.cluster),
             id: NodeId(log.owner.member),
-            members,
+            members: found.members,
+            has_peer_tls: found.has_peer_tls,
             term: Term(log.term),
             last: (Term(log.last.term), Index(last_index)),
             applied: Index(applied),
@@ -135,11 +138,6 @@ impl EtcdMember {
 
     pub(crate) fn is_removed(&self) -> bool {
         self.members.iter().all(|(listed, _)| listed.id != self.id)
-    }
-
-    /// Returns whether the other members use TLS to connect to this one.
-    pub(crate) fn has_peer_tls(&self) -> io::Result<bool> {
-        cluster::has_peer_tls(&self.log, &self.stored_members, snapshot_folder(&self.database))
     }
 
     /// Returns whether the member may have keys of the API v2, which [`EtcdMember::read_state`] leaves out.

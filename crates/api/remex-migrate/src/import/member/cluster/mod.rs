@@ -48,21 +48,24 @@ struct Change {
     member: Vec<u8>,
 }
 
+/// The membership at the end of a log.
+pub(super) struct FoundMembers {
+    pub(super) members: Vec<(Member, MemberRole)>,
+    /// Whether the first peer URL of the log's owner has TLS.
+    pub(super) has_peer_tls: bool,
+}
+
 /// Returns the members. `folder` has the files `*.snap`.
 pub(super) fn find_members(
     log: &Log,
     stored: &StoredMembers,
     folder: &Path,
-) -> io::Result<Vec<(Member, MemberRole)>> {
-    replay(log, stored, folder)?.list()
-}
-
-/// Returns whether the first peer URL of the log's owner has TLS.
-pub(super) fn has_peer_tls(log: &Log, stored: &StoredMembers, folder: &Path) -> io::Result<bool> {
+) -> io::Result<FoundMembers> {
     let cluster = replay(log, stored, folder)?;
     let own = cluster.described.get(&log.owner.member);
     let url = own.and_then(|own| own.peer_urls.first());
-    Ok(url.is_some_and(|url| url.starts_with("https:")))
+    let has_peer_tls = url.is_some_and(|url| url.starts_with("https:"));
+    Ok(FoundMembers { members: cluster.list()?, has_peer_tls })
 }
 
 /// Returns the cluster at the end of the log.

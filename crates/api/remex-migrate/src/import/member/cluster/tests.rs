@@ -92,7 +92,7 @@ impl Files {
     /// Returns the id, the name, the peer address and the client URL of each member.
     fn list(&self) -> io::Result<Vec<String>> {
         let log = read_log(&[&encode(&self.records)])?;
-        let members = find_members(&log, &self.stored, self.folder.path())?;
+        let members = find_members(&log, &self.stored, self.folder.path())?.members;
         let describe = |(it, role): (Member, MemberRole)| {
             let role = if role == MemberRole::Learner { "learner" } else { "" };
             let line =

@@ -63,7 +63,7 @@ struct Filter {
 impl CompactionFilter for Filter {
     fn filter_item(&mut self, item: ItemAccessor<'_>, _: &Context) -> library::Result<Verdict> {
         let value = item.value()?;
-        self.writeback.add(item.key().len() + value.len());
+        self.writeback.add(item.key().len() + value.len())?;
         // `Destroy` removes the row without a tombstone. This is correct because its key was
         // written only once.
         if self.filter.as_deref().is_some_and(|filter| is_unneeded(filter, item.key(), &value)) {
@@ -73,7 +73,7 @@ impl CompactionFilter for Filter {
             && let Some(reference) = Reference::decode(&value).filter(|it| it.part().is_some())
             && let Some(value) = view.reader().read(item.key(), reference).map_err(to_io_error)?
         {
-            self.writeback.add(value.len());
+            self.writeback.add(value.len())?;
             return Ok(Verdict::ReplaceValue(value[..].into()));
         }
         Ok(Verdict::Keep)

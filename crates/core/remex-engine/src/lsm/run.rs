@@ -118,7 +118,7 @@ impl Run<'_> {
         // Keys must ascend, and the rows that wait in the pack have lower keys.
         self.end_pack()?;
         assert_key(key);
-        self.writeback.add(key.len() + row.len());
+        self.writeback.add(key.len() + row.len())?;
         self.gap_changes.put(key);
         self.ingestion.write(key, row).map_err(convert_error)
     }

@@ -5,6 +5,7 @@
 //! syncs a new table in [`Steps`].
 
 use std::fs::{self, File};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,16 +42,20 @@ impl Writeback {
     }
 
     /// Counts a written row, and syncs the tables that have grown by one step.
-    pub(super) fn add(&mut self, row_bytes: usize) {
+    pub(super) fn add(&mut self, row_bytes: usize) -> io::Result<()> {
         self.row_bytes += row_bytes as u64;
-        if self.row_bytes >= CHECK_BYTES {
-            self.row_bytes = 0;
-            std::thread::sleep(PAUSE);
-            for path in self.grown_tables() {
-                // Errors are ignored, because the storage library syncs each complete table again.
-                self.steps.sync(|| File::open(&path)?.sync_data()).ok();
-            }
+        if self.row_bytes < CHECK_BYTES {
+            return Ok(());
         }
+        self.row_bytes = 0;
+        std::thread::sleep(PAUSE);
+        for path in self.grown_tables() {
+            // A compaction may have deleted the table. Otherwise, the storage library syncs it when it is complete.
+            let Ok(table) = File::open(&path) else { continue };
+            // That later sync may not report an error again: only Linux promises to report it to each open file.
+            self.steps.sync(|| table.sync_data())?;
+        }
+        Ok(())
     }
 
     #[expect(

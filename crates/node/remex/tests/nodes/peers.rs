@@ -174,3 +174,22 @@ async fn second_node_with_name_of_running_member_stops() {
     assert_eq!(cluster.node(namesake).admin().node().id, id);
     cluster.until_voters(leader, &TRIO).await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn member_with_an_invalid_url_does_not_prevent_the_replacement_of_another() {
+    let mut cluster = Cluster::founded(&TRIO).await;
+    let (leader, [invalid, emptied]) = followers(&cluster).await;
+    cluster.stop(invalid).await;
+    let mut config = cluster.config(invalid);
+    config.client_url = format!("http://{}", "a".repeat(300));
+    cluster.start_with(config).await;
+
+    cluster.stop(emptied).await;
+    put(&cluster.service(leader), "key", "1").await;
+    std::fs::remove_dir_all(cluster.directory(emptied)).unwrap();
+    // A waiting node does not ask for its replacement.
+    let mut config = super::membership::alone(&cluster, emptied);
+    config.wait = true;
+    cluster.start_with(config).await;
+    cluster.until_voters(emptied, &TRIO).await;
+}

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use remex_model::{Member, MemberChange, MemberRole, Membership};
+use remex_model::{Member, MemberChange, MemberRole, Membership, Retry};
 
 use super::add::Admission;
 use super::propose::{CHANGE_TIMEOUT, LeaderError, Proposer};
@@ -30,10 +30,10 @@ pub(crate) async fn run(local: Arc<LocalNode>) {
         if !leads || membership.is_joint() {
             continue;
         }
-        let done = match find_outdated_member(&replica, &membership) {
-            Some(member) => update_member(&replica, member).await,
-            None => replace_member_without_disk(&local, &replica, &membership).await,
-        };
+        let done = change_one_member(&local, &replica, &membership).await;
+        if done.is_ok() {
+            logged_reason.clear();
+        }
         if let Err(LeaderError::Error(error)) = done {
             let text = error.to_string();
             if text != logged_reason {
@@ -52,6 +52,26 @@ pub(crate) async fn run(local: Arc<LocalNode>) {
             );
         }
     }
+}
+
+/// Makes at most one change, because `membership` is outdated after it.
+async fn change_one_member(
+    local: &LocalNode,
+    replica: &RunningReplica,
+    membership: &Membership,
+) -> Result<(), LeaderError> {
+    let mut updated = Ok(());
+    for member in find_outdated_members(replica, membership) {
+        updated = update_member(replica, member).await;
+        // An invalid URL or a name in use stays refused, and must not hold up the other members.
+        let stays_refused =
+            matches!(&updated, Err(LeaderError::Error(error)) if error.retry == Retry::Never);
+        if !stays_refused {
+            return updated;
+        }
+    }
+    replace_member_without_disk(local, replica, membership).await?;
+    updated
 }
 
 /// Replaces a disconnected member by a new node that has the same name and address. The member has lost
@@ -105,10 +125,10 @@ async fn update_member(replica: &RunningReplica, member: Member) -> Result<(), L
     Ok(())
 }
 
-/// Returns a member that reports another name or address than the membership has.
-fn find_outdated_member(replica: &RunningReplica, membership: &Membership) -> Option<Member> {
+/// Returns the members that report another name or address than the membership has.
+fn find_outdated_members(replica: &RunningReplica, membership: &Membership) -> Vec<Member> {
     let cluster = &replica.cluster;
-    membership.members().find_map(|(member, _)| {
+    let outdated = membership.members().filter_map(|(member, _)| {
         let reported = if member.id == cluster.local_member.id {
             cluster.own_entry()
         } else {
@@ -123,5 +143,6 @@ fn find_outdated_member(replica: &RunningReplica, membership: &Membership) -> Op
         // its data directory. Then this number cannot be compared.
         let is_same_node = reported.incarnation == member.incarnation || member.is_pending();
         (is_same_node && reported != *member).then_some(reported)
-    })
+    });
+    outdated.collect()
 }

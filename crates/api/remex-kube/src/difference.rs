@@ -3,7 +3,7 @@
 //! Masks are applied before the comparison, so no part of a difference can contain a masked value.
 
 use remex_ops::diff::{self, ChangeType, Detail, Hunk, KeyDifference, PathChange};
-use remex_ops::json::TreeBudget;
+use remex_ops::json::{Pointer, TreeBudget};
 use serde_json::Value;
 
 use crate::object::{LAST_APPLIED, Object, State, View};
@@ -171,7 +171,7 @@ fn format_path(change: &PathChange, object: &Value) -> String {
     let (mut path, mut place) = (String::new(), object);
     let mut tokens = change.path.split('/').skip(1).peekable();
     while let Some(token) = tokens.next() {
-        let token = token.replace("~1", "/").replace("~0", "~");
+        let token = Pointer::unescape(token);
         if let (Value::Array(_), Ok(index)) = (place, token.parse::<usize>()) {
             place = removed.as_ref().filter(|_| tokens.peek().is_none()).unwrap_or(&place[index]);
             let name = place[if path.ends_with("conditions") { "type" } else { "name" }].as_str();

@@ -3,7 +3,7 @@
 //! `metadata.managedFields` has an entry for each manager, with the fields that it owns and the second of its last change.
 //! Kubernetes records no manager for a deletion, nor for an update that only removes fields.
 
-use remex_ops::json::TreeBudget;
+use remex_ops::json::{Pointer, TreeBudget};
 use serde_json::Value;
 
 use crate::{Object, ObjectDifference, View};
@@ -93,7 +93,7 @@ fn owns(mut set: &Value, mut value: &Value, pointer: &str) -> bool {
                 .take(SEARCHED_MAX)
                 .find(|(name, _)| selects(name, part))
                 .map(|(_, it)| it),
-            _ => members.get(&format!("f:{}", step.replace("~1", "/").replace("~0", "~"))),
+            _ => members.get(&format!("f:{}", Pointer::unescape(step))),
         };
         let Some(member) = member else { return false };
         (set, value) = (member, part);

@@ -3,6 +3,7 @@
 //! Controllers add fields and annotations all the time. So a row is in place as long as the values that it has set remain.
 
 use remex_model::{Error, KeyRange};
+use remex_ops::json::Pointer;
 use remex_ops::{Call, compute};
 use serde_json::{Value, json};
 
@@ -87,11 +88,7 @@ fn compare(change: &Change, stored: Option<&Version>, lacks_data: bool) -> Optio
                 Action::Delete | Action::Restore => None,
             };
             let pointer = find_lost_field(replaced, wanted, stored)?;
-            let field = pointer
-                .trim_start_matches('/')
-                .replace('/', ".")
-                .replace("~1", "/")
-                .replace("~0", "~");
+            let field = Pointer::unescape(&pointer.trim_start_matches('/').replace('/', "."));
             overwritten(&format!("{field} has another value again"), &pointer)
         }
     }
@@ -138,7 +135,7 @@ fn find_lost(replaced: &Value, wanted: &Value, stored: &Value) -> Option<String>
             .flat_map(|members| members.keys());
         return names.find_map(|name| {
             let rest = find_lost(&replaced[name], &wanted[name], &stored[name])?;
-            Some(format!("/{}{rest}", name.replace('~', "~0").replace('/', "~1")))
+            Some(format!("/{}{rest}", Pointer::escape(name)))
         });
     }
     match (wanted.as_array(), stored.as_array()) {

@@ -5,9 +5,9 @@ use base64::engine::general_purpose::STANDARD;
 use remex_model::{Error, ErrorCode, Value};
 use serde_json::value::RawValue;
 
-use crate::json::{ShownBytes, TreeBudget};
+use crate::json::{Json, ShownBytes};
 
-/// [`is_same_json`] does not parse longer values, because their trees need much memory.
+/// [`is_same_json`] does not compare longer values, which bounds its time and memory.
 const COMPARED_BYTES_MAX: usize = 256 * 1024;
 
 /// Returns the value of a put in a batch, a transaction or an import. Exactly one of `value`, `text` and `base64` must be set.
@@ -75,26 +75,15 @@ pub(super) fn is_same_json(value: &RawValue, text: &str) -> bool {
     if value.get() == text.trim_ascii() || value.get().len().max(text.len()) > COMPARED_BYTES_MAX {
         return true;
     }
-    let parse = |text: &str| TreeBudget::default().parse_json(text.as_bytes());
-    match (parse(value.get()), parse(text)) {
-        (Ok(value), Ok(text)) => is_similar(&value, &text),
+    match (Json::parse(value.get().as_bytes()), Json::parse(text.as_bytes())) {
+        (Ok(value), Ok(text)) => value.is_equal_by(text, may_be_rounded),
         _ => true,
     }
 }
 
-fn is_similar(a: &serde_json::Value, b: &serde_json::Value) -> bool {
-    use serde_json::Value::{Array, Number, Object};
-    match (a, b) {
-        (Number(a), Number(b)) => {
-            a.as_f64().zip(b.as_f64()).is_none_or(|(a, b)| (a - b).abs() <= a.abs() * 1e-15)
-        }
-        (Array(a), Array(b)) => {
-            a.len() == b.len() && a.iter().zip(b).all(|(a, b)| is_similar(a, b))
-        }
-        (Object(a), Object(b)) => {
-            a.len() == b.len()
-                && a.iter().all(|(name, a)| b.get(name).is_some_and(|b| is_similar(a, b)))
-        }
-        _ => a == b,
-    }
+/// A number outside the range of `f64` can become any other, depending on the tool.
+fn may_be_rounded(one: &str, other: &str) -> bool {
+    let parse = |text| serde_json::from_str::<f64>(text).ok();
+    let Some((one, other)) = parse(one).zip(parse(other)) else { return true };
+    (one - other).abs() <= one.abs() * 1e-15
 }

@@ -35,11 +35,15 @@ impl Pointer {
         } else if text.matches('/').count() > DEPTH_MAX {
             format!("has more than {DEPTH_MAX} levels")
         } else {
-            let unescape = |token: &str| token.replace("~1", "/").replace("~0", "~");
-            return Ok(Self { tokens: text.split('/').skip(1).map(unescape).collect() });
+            return Ok(Self { tokens: text.split('/').skip(1).map(Self::unescape).collect() });
         };
         Err(Error::new(ErrorCode::BadRequest, format!("the path `{}` {problem}", shorten(text)))
             .hint("write a path such as /servers/0/port; in a name, write ~1 for / and ~0 for ~"))
+    }
+
+    /// Reverses [`Pointer::escape`].
+    pub fn unescape(token: &str) -> String {
+        token.replace("~1", "/").replace("~0", "~")
     }
 
     /// Returns a name as a token of a pointer: `a/b` becomes `a~1b`.

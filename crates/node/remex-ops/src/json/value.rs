@@ -116,25 +116,37 @@ impl<'a> Json<'a> {
     /// Returns whether two values are equal as in RFC 6902: `1.0` equals `1`, and the order of names, escapes and white space
     /// do not matter.
     pub fn is_equal(self, other: Json<'_>) -> bool {
+        self.is_equal_by(other, |number, other| {
+            let decimals = Decimal::parse(number).zip(Decimal::parse(other));
+            decimals.is_some_and(|(number, other)| number.is_equal(&other))
+        })
+    }
+
+    /// Like [`Json::is_equal`], but `is_same_number` decides for two numbers with different texts.
+    pub fn is_equal_by(self, other: Json<'_>, is_same_number: fn(&str, &str) -> bool) -> bool {
         if self.0 == other.0 {
             return true;
         }
-        if self.is_array() && other.is_array() {
-            let mut others = other.items();
-            return self.items().all(|item| others.next().is_some_and(|it| item.is_equal(it)))
-                && others.next().is_none();
-        }
-        if self.is_object() && other.is_object() {
-            let (mut members, mut others) = (self.members(), other.members());
-            members.sort_unstable_by(|a, b| a.name.cmp(&b.name));
-            others.sort_unstable_by(|a, b| a.name.cmp(&b.name));
-            let is_equal =
-                |(a, b): (&Member<'_>, &Member<'_>)| a.name == b.name && a.value.is_equal(b.value);
-            return members.len() == others.len() && members.iter().zip(&others).all(is_equal);
-        }
-        match (Decimal::parse(self.0), Decimal::parse(other.0)) {
-            (Some(number), Some(other)) => number.is_equal(&other),
-            _ => self.as_str().is_some_and(|text| Some(text) == other.as_str()),
+        let is_equal = |own: Json<'_>, other: Json<'_>| own.is_equal_by(other, is_same_number);
+        match (self.kind(), other.kind()) {
+            (Kind::Array, Kind::Array) => {
+                let mut others = other.items();
+                let has_all =
+                    self.items().all(|item| others.next().is_some_and(|it| is_equal(item, it)));
+                has_all && others.next().is_none()
+            }
+            (Kind::Object, Kind::Object) => {
+                let mut members = self.members();
+                let mut others = other.members();
+                members.sort_unstable_by(|a, b| a.name.cmp(&b.name));
+                others.sort_unstable_by(|a, b| a.name.cmp(&b.name));
+                let mut pairs = members.iter().zip(&others);
+                members.len() == others.len()
+                    && pairs.all(|(a, b)| a.name == b.name && is_equal(a.value, b.value))
+            }
+            (Kind::Number, Kind::Number) => is_same_number(self.0, other.0),
+            (Kind::String, Kind::String) => self.as_str() == other.as_str(),
+            _ => false,
         }
     }
 

@@ -1,6 +1,7 @@
 //! [`Document`]: parsed JSON in one buffer of at most three times its size. A `serde_json::Value` can need 200 times its size.
 //!
 //! All results must equal those of `serde_json::Value`, because nodes of earlier releases apply the same entries with it.
+//! They are a part of the log format, so this module does not share the equality of `remex_ops::json`, which may change.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;

@@ -1,7 +1,7 @@
 //! [`Json`]: the checked text of a JSON value.
 
 use std::borrow::Cow;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::fmt;
 
 use serde_json::value::RawValue;
@@ -136,16 +136,14 @@ impl<'a> Json<'a> {
                 has_all && others.next().is_none()
             }
             (Kind::Object, Kind::Object) => {
-                let mut members = self.members();
-                let mut others = other.members();
-                members.sort_unstable_by(|a, b| a.name.cmp(&b.name));
-                others.sort_unstable_by(|a, b| a.name.cmp(&b.name));
-                let mut pairs = members.iter().zip(&others);
-                members.len() == others.len()
-                    && pairs.all(|(a, b)| a.name == b.name && is_equal(a.value, b.value))
+                let members = self.sorted_members();
+                let others = other.sorted_members();
+                let mut values = members.values().zip(others.values());
+                members.keys().eq(others.keys())
+                    && values.all(|(own, other)| is_equal(*own, *other))
             }
             (Kind::Number, Kind::Number) => is_same_number(self.0, other.0),
-            (Kind::String, Kind::String) => self.as_str() == other.as_str(),
+            (Kind::String, Kind::String) => decode(self.0) == decode(other.0),
             _ => false,
         }
     }
@@ -166,6 +164,16 @@ impl<'a> Json<'a> {
                 Some(Member { value: earlier, .. }) => *earlier = value,
                 None => members.push(Member { name, quoted_name, value }),
             }
+        }
+        members
+    }
+
+    /// Returns the members of an object by name. A repeated name has its last value.
+    fn sorted_members(self) -> BTreeMap<Decoded<'a>, Json<'a>> {
+        let mut members = BTreeMap::new();
+        for child in children(self.0) {
+            let quoted_name = split_head(child.head).1;
+            members.insert(decode(quoted_name), Json(child.value));
         }
         members
     }
@@ -212,11 +220,17 @@ impl fmt::Display for Json<'_> {
     }
 }
 
-/// Returns the characters of a JSON string. A string with half of a surrogate pair is not Unicode, so it keeps its quotes and
-/// escapes.
-pub(super) fn unquote(quoted: &str) -> Cow<'_, str> {
+/// The characters of a JSON string. A string with half of a surrogate pair is not Unicode, so it is an error with its text.
+type Decoded<'a> = Result<Cow<'a, str>, &'a str>;
+
+fn decode(quoted: &str) -> Decoded<'_> {
     match quoted.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
-        Some(plain) if !plain.contains('\\') => Cow::Borrowed(plain),
-        _ => serde_json::from_str(quoted).map_or(Cow::Borrowed(quoted), Cow::Owned),
+        Some(plain) if !plain.contains('\\') => Ok(Cow::Borrowed(plain)),
+        _ => serde_json::from_str(quoted).map(Cow::Owned).or(Err(quoted)),
     }
+}
+
+/// Returns the characters of a JSON string. A string that is not Unicode keeps its quotes and escapes.
+pub(super) fn unquote(quoted: &str) -> Cow<'_, str> {
+    decode(quoted).unwrap_or(Cow::Borrowed(quoted))
 }

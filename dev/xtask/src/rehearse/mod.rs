@@ -10,6 +10,9 @@
 //! change. `cargo xtask rehearse` needs Linux, root and `curl`. CI runs the part `chart`, and
 //! `cargo xtask nightly` the part `manifests`.
 //!
+//! The acceptance test `kubelet` does not replace it: that installs neither the plain manifests nor the chart with TLS, users and
+//! backups, and it needs cgroups of version 1.
+//!
 //! `cargo xtask rehearse` tests the Kubernetes manifests, but not the container runtime, the
 //! scheduler, kube-proxy, volume drivers or seccomp. The name of the client service resolves to all
 //! ready pods instead of a virtual address.
@@ -33,10 +36,10 @@ use std::process::Command;
 use std::{env, fs};
 
 use anyhow::{Context, bail, ensure};
-
-use crate::commands::print;
 use cluster::Cluster;
 pub use manifest::Manifest;
+
+use crate::commands::print;
 
 /// The parts of the rehearsal.
 pub const PARTS: [&str; 2] = ["manifests", "chart"];

@@ -93,7 +93,8 @@ fn json_inside_the_reserved_member_of_the_library_neither_crashes_nor_blocks_a_n
             r#"POST /v3/kv/range {"key":"YQ==","a":{"b":1,"$serde_json::private::RawValue":"1"}}"#,
             400,
         ),
-        (r#"POST /v1/import {"key":"a","value":#,"text":"1","json":true}"#, 200),
+        // The import compares the two fields, which differ.
+        (r#"POST /v1/import {"key":"a","value":#,"text":"1","json":true}"#, 400),
         (r#"PUT /v1/settings {"a":#}"#, 400),
         (r#"PUT /v1/quotas/a {"a":#}"#, 400),
         (r#"POST /v1/txn {"if":[{"key":"short","path":"/0","to":1}]}"#, 200),

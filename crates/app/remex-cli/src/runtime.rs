@@ -17,6 +17,9 @@ const LOG_TARGET: &str = "remex::commands";
 /// With a lower limit for open files, tokio can panic, and no descriptor is left for a connection.
 const OPEN_FILES_MIN: u64 = 10;
 
+/// `OPEN_MAX` of macOS, which its manual for `setrlimit` recommends in place of an unlimited number of files.
+const MACOS_OPEN_FILES: u64 = 10_240;
+
 /// Runs a command until it returns or the user presses Ctrl-C.
 pub(crate) fn interruptible(
     work: impl Future<Output = Result<(), Failure>>,
@@ -91,10 +94,20 @@ pub(crate) fn log_memory_limit() {
 
 /// Raises the limit for open files to the highest allowed value. The usual limit of 1,024 allows few connections.
 pub(crate) fn raise_open_files_limit() {
-    let maximum = getrlimit(Resource::Nofile).maximum;
-    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
+    let limit = getrlimit(Resource::Nofile);
+    let raised = Rlimit { current: Some(choose_open_files_limit(limit)), ..limit };
+    if let Err(error) = setrlimit(Resource::Nofile, raised) {
         tracing::debug!(target: LOG_TARGET, %error, "cannot raise the limit for open files");
     }
+}
+
+fn choose_open_files_limit(limit: Rlimit) -> u64 {
+    if let Some(maximum) = limit.maximum {
+        return maximum;
+    }
+    // macOS reports no maximum, although its kernel has one. It either refuses an unlimited number, which leaves 256
+    // files, or accepts it, and then clients could take the files that the engine needs.
+    limit.current.unwrap_or_default().max(MACOS_OPEN_FILES)
 }
 
 /// Turns off transparent huge pages, with which a node would need a third more memory. The feature `no_thp` of the
@@ -103,5 +116,19 @@ pub(crate) fn disable_huge_pages() {
     #[cfg(target_os = "linux")]
     if let Err(error) = rustix::thread::disable_transparent_huge_pages(true) {
         tracing::debug!(target: LOG_TARGET, %error, "cannot turn off transparent huge pages");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn open_files_limit_is_finite_without_a_maximum() {
+        let choose = |current, maximum| choose_open_files_limit(Rlimit { current, maximum });
+        assert_eq!(choose(Some(1024), Some(524_288)), 524_288);
+        assert_eq!(choose(Some(256), None), MACOS_OPEN_FILES);
+        assert_eq!(choose(None, None), MACOS_OPEN_FILES);
+        assert_eq!(choose(Some(30_000), None), 30_000);
     }
 }

@@ -15,8 +15,11 @@ const LIMIT: usize = 256;
 fn engines_leave_the_files_of_clients_free_and_close_their_own() {
     let budget = FileBudget::of_process();
     if budget.limit != LIMIT {
+        // Under an emulator, the shell cannot start this program directly.
+        let processor = std::env::consts::ARCH.to_uppercase();
+        let runner = format!("$CARGO_TARGET_{processor}_UNKNOWN_LINUX_GNU_RUNNER");
         // The limit must not apply to the other tests.
-        let script = format!("ulimit -n {LIMIT} && exec \"$0\" open_files::");
+        let script = format!("ulimit -n {LIMIT} && exec {runner} \"$0\" open_files::");
         let program = std::env::current_exe().unwrap();
         let output = Command::new("sh").args(["-c", &script]).arg(program).output().unwrap();
         assert!(String::from_utf8_lossy(&output.stdout).contains("ok. 1 passed"), "{output:?}");

@@ -16,6 +16,7 @@
 //! `golden` rewrites the expected output of tests, `freeze` adds the files of a release, `kube-schema`
 //! rewrites its table, and `nightly` records which builds have passed.
 
+mod arm;
 pub mod commands;
 pub mod dist;
 pub mod freeze;

@@ -22,7 +22,8 @@ const USAGE: &str = "usage: cargo xtask COMMAND
                         and the Rust tests that need root or other programs (--seed N, --operations N)
   upgrade COMMIT        upgrade a cluster from an earlier commit under load, and downgrade it
   build-commit COMMIT   only build the program that `upgrade` needs
-  dist [--program PATH] [--output DIR]  build a Debian package and a tar archive in target/packages
+  dist [--program PATH] [--output DIR]  build a Debian package and a tar archive in target/packages;
+                        for ARM, add --target aarch64-unknown-linux-gnu
   freeze PART RELEASE [FROM]  record the `api`, `programs` or `data` of a release for the tests
   kube-schema PROGRAM   regenerate the table of the fields of Kubernetes objects from a kube-apiserver for Linux
   mutations [N [SEEDS]] delete N random statements of the replica, and count how many the simulator notices

@@ -7,10 +7,12 @@ use std::process::Command;
 
 use anyhow::Context;
 
+use super::processor::Processor;
 use super::{
     LICENSE, MANUAL_PAGES, SETTINGS, SYSTEM_USER, UNIT, VARIABLES, ZSH_COMPLETION, create_parent,
     output, reset_permissions, write,
 };
+use crate::arm;
 use crate::commands::root;
 
 const CHANGELOG: &str = "usr/share/doc/remex/changelog";
@@ -47,7 +49,12 @@ pub(super) fn has_tools() -> bool {
 }
 
 /// Builds the package, and returns its name in `folder`. Changes the folder `files`.
-pub(super) fn build(files: &Path, version: &str, folder: &Path) -> anyhow::Result<String> {
+pub(super) fn build(
+    files: &Path,
+    version: &str,
+    processor: Processor,
+    folder: &Path,
+) -> anyhow::Result<String> {
     let package = files.with_file_name("package");
     move_files(files, &package)?;
     let tool = |name: &str, arguments: &[&str]| {
@@ -58,14 +65,17 @@ pub(super) fn build(files: &Path, version: &str, folder: &Path) -> anyhow::Resul
 
     // In Debian, a tilde sorts a pre-release before its release.
     let version = version.replace('-', "~");
-    let architecture = tool("dpkg", &["--print-architecture"])?;
+    let architecture = match processor {
+        Processor::Native => tool("dpkg", &["--print-architecture"])?,
+        Processor::EmulatedArm => "arm64".to_owned(),
+    };
     let size_kib = tool("du", &["-sk", "--apparent-size"])?;
     let fields = [
         ("@VERSION@", version.as_str()),
         ("@ARCHITECTURE@", &architecture),
         ("@MAINTAINER@", &maintainer()),
         ("@SIZE@", size_kib.split('\t').next().unwrap_or_default()),
-        ("@LIBRARIES@", &libraries(&package.join("usr/bin/remex"))?),
+        ("@LIBRARIES@", &libraries(&package.join("usr/bin/remex"), processor)?),
         ("@DATE@", &tool("date", &["--rfc-email"])?),
     ];
     for (name, path) in TEMPLATES {
@@ -113,11 +123,18 @@ fn maintainer() -> String {
 }
 
 /// Returns the packages of the shared libraries that a program needs, each followed by a comma.
-fn libraries(program: &Path) -> anyhow::Result<String> {
+fn libraries(program: &Path, processor: Processor) -> anyhow::Result<String> {
     // The tool only runs in the folder of a source package.
     let source = tempfile::tempdir()?;
     write(&source.path().join("debian/control"), "Source: remex\n")?;
-    let text = output(Command::new("dpkg-shlibdeps").arg("-O").arg(program).current_dir(&source))?;
+    let mut tool = Command::new("dpkg-shlibdeps");
+    if processor == Processor::EmulatedArm {
+        tool.env("DEB_HOST_ARCH", "arm64");
+        tool.arg(format!("-l{}/lib", arm::SYSTEM_ROOT));
+    }
+    let text = output(tool.arg("-O").arg(program).current_dir(&source))?;
+    // The tool names the packages of the cross compiler. On an ARM machine, they have no suffix.
+    let text = text.replace("-arm64-cross", "").replace(":arm64", "");
     let list = text.lines().find_map(|line| line.strip_prefix("shlibs:Depends="));
     Ok(list.map(|list| format!("{list}, ")).unwrap_or_default())
 }

@@ -9,14 +9,20 @@ use anyhow::Context;
 use serde_json::Value;
 
 use super::output;
+use super::processor::Processor;
+use crate::arm;
 use crate::commands::root;
 
 /// Parts of the names of files with a license or a copyright notice.
 const FILE_NAMES: [&str; 4] = ["LICENSE", "COPYING", "COPYRIGHT", "NOTICE"];
 
 /// Returns each license text once, after the list of the libraries that have it.
-pub(super) fn collect() -> anyhow::Result<String> {
-    let linked = ask_cargo("tree --package=remex-cli --edges=normal,no-proc-macro --prefix=none")?;
+pub(super) fn collect(processor: Processor) -> anyhow::Result<String> {
+    let tree = "tree --package=remex-cli --edges=normal,no-proc-macro --prefix=none";
+    let linked = match processor {
+        Processor::Native => ask_cargo(tree)?,
+        Processor::EmulatedArm => ask_cargo(&format!("{tree} --target={}", arm::TARGET))?,
+    };
     let metadata: Value = serde_json::from_str(&ask_cargo("metadata --format-version=1")?)?;
     let mut texts: BTreeMap<String, String> = BTreeMap::new();
     for package in metadata["packages"].as_array().context("cargo lists no packages")? {

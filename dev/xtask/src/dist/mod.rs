@@ -5,6 +5,7 @@
 
 mod debian;
 mod licenses;
+mod processor;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -12,7 +13,9 @@ use std::{env, fs};
 
 use anyhow::{Context, bail};
 
-use crate::commands::{build_release, output, print, print_heading, root, target};
+use self::processor::Processor;
+use crate::arm;
+use crate::commands::{output, print, print_heading, root, target};
 
 const UNIT: &str = "lib/systemd/system/remex.service";
 const SYSTEM_USER: &str = "lib/sysusers.d/remex.conf";
@@ -44,70 +47,95 @@ const COMPLETIONS: &[(&str, &str)] = &[
     ("zsh", ZSH_COMPLETION),
 ];
 
-/// Builds the packages. `--program PATH` packs an existing program instead of building one, and
-/// `--output DIR` replaces the folder `target/packages`.
+/// Builds the packages. `--program PATH` packs an existing program instead of building one, `--output DIR`
+/// replaces the folder `target/packages`, and `--target aarch64-unknown-linux-gnu` builds for ARM.
 ///
 /// # Errors
 /// Fails if an argument is unknown, or the build or a tool fails.
 pub fn run(arguments: &[&str]) -> anyhow::Result<()> {
-    let (mut program, mut folder) = (None, target().join("packages"));
+    let mut program = None;
+    let mut folder = target().join("packages");
+    let mut processor = Processor::Native;
     for option in arguments.chunks(2) {
         match option {
             ["--program", path] => program = Some(PathBuf::from(path)),
             ["--output", path] => folder = std::path::absolute(path)?,
-            _ => bail!("usage: cargo xtask dist [--program PATH] [--output DIR]"),
+            ["--target", name] => processor = Processor::parse(name)?,
+            _ => bail!("usage: cargo xtask dist [--target TARGET] [--program PATH] [--output DIR]"),
         }
     }
+    if processor == Processor::EmulatedArm {
+        arm::check_tools()?;
+    }
+    let with_debian = debian::has_tools();
+    if !with_debian {
+        print("skipping the Debian package, which needs dpkg-dev: apt install dpkg-dev")?;
+    }
     fs::create_dir_all(&folder).with_context(|| format!("creating {}", folder.display()))?;
-    let program = program.map_or_else(build_release, Ok)?;
+    let program = program.map_or_else(|| processor.build_release(), Ok)?;
+    processor.check_program(&program)?;
 
     print_heading("packages")?;
     let scratch = tempfile::tempdir()?;
     let files = scratch.path().join("files");
-    let version = add_program(&program, &files)?;
-    add_other_files(&files)?;
-    let name = format!("remex-{version}-{}-{}", env::consts::ARCH, env::consts::OS);
+    let version = add_program(&program, processor, &files)?;
+    add_other_files(processor, &files)?;
+    let name = format!("remex-{version}-{}-{}", processor.name(), env::consts::OS);
     fs::rename(files, scratch.path().join(&name))?;
 
     let mut packages = vec![archive(scratch.path(), &name, &folder)?];
-    if debian::has_tools() {
-        packages.push(debian::build(&scratch.path().join(name), &version, &folder)?);
-    } else {
-        print("skipped the Debian package, which needs dpkg-dev: apt install dpkg-dev")?;
+    if with_debian {
+        packages.push(debian::build(&scratch.path().join(name), &version, processor, &folder)?);
     }
-    let sums = output(Command::new("sha256sum").args(&packages).current_dir(&folder))?;
-    write(&folder.join("SHA256SUMS"), &sums)?;
+    write_checksums(&folder)?;
     let mut written = packages.iter().map(String::as_str).chain(["SHA256SUMS"]);
     written.try_for_each(|file| print(&format!("wrote {}", folder.join(file).display())))
 }
 
+/// Covers all packages in the folder, because each processor has its own run of this command.
+fn write_checksums(folder: &Path) -> anyhow::Result<()> {
+    let mut packages = Vec::new();
+    for entry in fs::read_dir(folder)? {
+        let name = entry?.file_name().to_string_lossy().into_owned();
+        let is_package = [".deb", ".tar.gz"].iter().any(|ending| name.ends_with(ending));
+        if is_package && name.starts_with("remex") {
+            packages.push(name);
+        }
+    }
+    packages.sort();
+    let sums = output(Command::new("sha256sum").args(packages).current_dir(folder))?;
+    write(&folder.join("SHA256SUMS"), &sums)
+}
+
 /// Adds the program without its symbols, and the files that it generates. Returns its version.
-fn add_program(program: &Path, files: &Path) -> anyhow::Result<String> {
+fn add_program(program: &Path, processor: Processor, files: &Path) -> anyhow::Result<String> {
     let remex = files.join("bin/remex");
     create_parent(&remex)?;
     fs::copy(program, &remex).with_context(|| format!("reading {}", program.display()))?;
-    let not_remex = || format!("{} is not a build of Remex for this machine", program.display());
+    let not_remex =
+        || format!("{} is not a build of Remex for {}", program.display(), processor.name());
     output(Command::new("chmod").arg("755").arg(&remex))?;
-    output(Command::new("strip").arg("--remove-section=.comment").arg(&remex))
+    output(processor.strip_command().arg("--remove-section=.comment").arg(&remex))
         .with_context(not_remex)?;
-    let line = output(Command::new(&remex).arg("--version")).with_context(not_remex)?;
+    let line = output(processor.command(&remex).arg("--version")).with_context(not_remex)?;
     let version = line.strip_prefix("remex ").and_then(|rest| rest.split_whitespace().next());
     let version = version.with_context(not_remex)?.to_owned();
 
-    output(Command::new(&remex).args(["man", "--dir"]).arg(files.join(MANUAL_PAGES)))?;
+    output(processor.command(&remex).args(["man", "--dir"]).arg(files.join(MANUAL_PAGES)))?;
     for (shell, path) in COMPLETIONS {
-        write(&files.join(path), &output(Command::new(&remex).args(["completions", shell]))?)?;
+        let script = output(processor.command(&remex).args(["completions", shell]))?;
+        write(&files.join(path), &script)?;
     }
     Ok(version)
 }
 
-fn add_other_files(files: &Path) -> anyhow::Result<()> {
+fn add_other_files(processor: Processor, files: &Path) -> anyhow::Result<()> {
     for (from, to) in COPIES {
         let to = files.join(to);
         create_parent(&to)?;
         output(Command::new("cp").arg("-R").arg(root().join(from)).arg(to))?;
     }
-    write(&files.join(LIBRARY_LICENSES), &licenses::collect()?)?;
+    write(&files.join(LIBRARY_LICENSES), &licenses::collect(processor)?)?;
     reset_permissions(files)
 }
 

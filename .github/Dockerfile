@@ -9,6 +9,10 @@ COPY --from=micromamba /bin/micromamba /usr/local/bin/micromamba
 # The checkout belongs to the user of the runner, so Git would refuse it for root.
 RUN rustup component add clippy rustfmt \
     && git config --system safe.directory '*'
+# For the ARM packages and the nightly step `arm`.
+RUN rustup target add aarch64-unknown-linux-gnu \
+    && apt-get update \
+    && apt-get install --yes --no-install-recommends gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user
 # Incremental state would only fill the disk.
 ENV CARGO_INCREMENTAL=0 \
     LANG=C.UTF-8 \

@@ -17,7 +17,12 @@ jobs:
           persist-credentials: false
       - name: Check that the tag names the version of the program
         run: grep -xF "version = \"${GITHUB_REF_NAME#v}\"" crates/app/remex-cli/Cargo.toml
-      - run: .github/run-in-debian '.ci/install-tools target/tools; cargo xtask dist; .ci/test-packages target/packages'
+      - run: |
+          .github/run-in-debian '
+            .ci/install-tools target/tools
+            cargo xtask dist
+            cargo xtask dist --target aarch64-unknown-linux-gnu
+            .ci/test-packages target/packages'
       - uses: actions/upload-artifact@v7
         with:
           name: packages

@@ -29,6 +29,7 @@ jobs:
           - manifests
           - upgrade
           - without-s3
+          - arm
     steps:
       - uses: actions/checkout@v6
         with:

@@ -17,11 +17,13 @@ from dev.acceptance.tools import REPOSITORY
 from dev.acceptance.trial import Trial
 
 JUDGES = [module.name.replace("_", "-") for module in pkgutil.iter_modules(judges.__path__)]
-# These acceptance tests run real kubelets, which is too slow for CI. They run only if they are named.
+# These acceptance tests run real kubelets, which is too slow for CI.
 NODE_JUDGES = ["kubelet", "kubelet-undo"]
+# These acceptance tests run only if they are named.
+NIGHTLY_JUDGES = ["arm", *NODE_JUDGES]
 # These acceptance tests use the native API, which etcd does not have.
 REMEX_JUDGES = ["kubernetes-objects", "kubernetes-undo", "etcdutl", "nginx", "python-client", "schemathesis"]
-REMEX_JUDGES += NODE_JUDGES
+REMEX_JUDGES += NIGHTLY_JUDGES
 # The tests of these libraries sleep for fixed times, so they and their nodes get the processor first.
 SUITES = ["etcd-client", "etcd3", "etcd3gw", "tooz"]
 JUDGE_SECONDS_MAX = 900
@@ -36,10 +38,11 @@ def parse_options() -> argparse.Namespace:
         "judges",
         nargs="*",
         metavar="NAME",
-        help=f"{', '.join(JUDGES)} [default: all but {', '.join(NODE_JUDGES)}]",
+        help=f"{', '.join(JUDGES)} [default: all but {', '.join(NIGHTLY_JUDGES)}]",
     )
     parser.add_argument("--store", choices=["remex", "etcd"], default="remex")
     parser.add_argument("--program", type=Path, help="the program of the store [default for etcd: 3.5.1]")
+    parser.add_argument("--arm-program", type=Path, metavar="PATH", help="Remex for ARM, for the test arm")
     parser.add_argument("--timed", action="store_true", help="also check speed, one test at a time")
     parser.add_argument("--fuzz", type=int, metavar="SECONDS", help="the time for each run of Schemathesis")
     parser.add_argument("--jobs", type=int, default=3, help="tests that run at the same time [default: 3]")
@@ -74,6 +77,8 @@ def parse_options() -> argparse.Namespace:
         parser.error(f"--keep-after needs exactly one acceptance test with nodes: {', '.join(NODE_JUDGES)}")
     if options.case and "kubelet-undo" not in options.judges:
         parser.error("--case needs the acceptance test kubelet-undo")
+    if "arm" in options.judges and not options.arm_program:
+        parser.error("the acceptance test arm needs --arm-program; to build it, run: cargo xtask nightly arm")
     options.etcd = options.etcd.resolve()
     options.program = (options.program or tools.ETCD_3_5 / "etcd").resolve()
     if not os.access(options.program, os.X_OK):
@@ -100,6 +105,7 @@ def run_isolated(judge: str, options: argparse.Namespace) -> tuple[bool, str]:
         *["bash", "-c", f'timeout --foreground --verbose {seconds} "$@"; exit', "bash"],
         *[sys.executable, "-B", "-m", "dev.acceptance", judge, "--isolated-with-logs", str(logs)],
         *["--store", options.store, "--program", options.program, *(["--timed"] if options.timed else [])],
+        *([f"--arm-program={options.arm_program.resolve()}"] if options.arm_program else []),
         *([f"--fuzz={options.fuzz}"] if options.fuzz else []),
         *([f"--keep-after={options.keep_after}"] if options.keep_after else []),
         *(f"--case={name}" for name in options.case),
@@ -133,7 +139,7 @@ def main() -> bool:
     options = parse_options()
     if options.isolated_with_logs:
         return run_here(options.judges[0], options)
-    left_out = NODE_JUDGES if options.store == "remex" else REMEX_JUDGES
+    left_out = NIGHTLY_JUDGES if options.store == "remex" else REMEX_JUDGES
     chosen = options.judges or [it for it in JUDGES if it not in left_out]
     if subprocess.run([REPOSITORY / "dev/acceptance/install", *chosen], stdout=subprocess.DEVNULL).returncode:
         return False

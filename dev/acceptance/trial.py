@@ -22,6 +22,7 @@ class Trial:
     def __init__(self, judge: str, options: Namespace) -> None:
         self.judge = judge
         self.store = Store(options.store, options.program)
+        self.arm_program: Path | None = options.arm_program
         self.timed: bool = options.timed
         self.fuzz_seconds: int | None = options.fuzz
         self.etcd_programs: Path = options.etcd

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use anyhow::ensure;
 
-use crate::commands::{cargo, command, output, target};
+use crate::commands::{cargo, command, output, root, target};
 
 pub(crate) const TARGET: &str = "aarch64-unknown-linux-gnu";
 pub(crate) const STRIP: &str = "aarch64-linux-gnu-strip";
@@ -43,6 +43,17 @@ fn check_standard_library() -> anyhow::Result<()> {
 pub(crate) fn build_release() -> anyhow::Result<PathBuf> {
     run_cargo("the program for ARM", &["build", "--release", "--package=remex-cli"])?;
     Ok(target().join(TARGET).join("release/remex"))
+}
+
+/// Runs the first tier of the tests of all crates in `crates/core`.
+pub(crate) fn test_core() -> anyhow::Result<()> {
+    let mut packages = Vec::new();
+    for folder in fs::read_dir(root().join("crates/core"))? {
+        packages.push(format!("--package={}", folder?.file_name().display()));
+    }
+    let mut arguments = vec!["test", "--no-fail-fast", "--quiet"];
+    arguments.extend(packages.iter().map(String::as_str));
+    run_cargo("tests of the core on ARM", &arguments)
 }
 
 /// Returns a command that runs a program for ARM. It names the emulator, so the kernel needs no `binfmt_misc`.

@@ -63,7 +63,7 @@ impl<'a> Selection<'a> {
             let mut value = || rest.next().with_context(|| format!("{argument} needs a value"));
             match argument {
                 "--timed" => judges.push(argument),
-                "--store" | "--program" | "--jobs" | "--fuzz" => {
+                "--store" | "--program" | "--arm-program" | "--jobs" | "--fuzz" => {
                     judges.extend([argument, value()?])
                 }
                 "--seed" | "--operations" => tests.extend([argument, value()?]),

@@ -2,13 +2,14 @@
 //!
 //! It needs root, a C++ compiler and the programs that `.ci/install-tools` installs.
 
+use std::process::Command;
 use std::time::{Instant, SystemTime};
 
 use anyhow::{bail, ensure};
 
-use crate::commands::{self, cargo, print, print_heading, root, run};
-use crate::fuzz;
+use crate::commands::{self, cargo, output, print, print_heading, root, run};
 use crate::long_tests::{FUZZER_OPERATIONS, acceptance, crash, test, test_in, upgrade};
+use crate::{arm, dist, fuzz};
 
 /// The commits of the releases before the last one. `.ci/run` upgrades from the last one.
 const EARLIER_RELEASES: [&str; 4] = ["e368541c", "8e65259d", "172ec683", "a592fc25"];
@@ -87,6 +88,7 @@ const STEPS: &[(&str, Step)] = &[
             &[],
         )
     }),
+    ("arm", |_| test_arm()),
 ];
 
 /// Runs the named steps, or else all. They take hours, unless `--short` reduces their repetitions.
@@ -125,6 +127,24 @@ fn simulate(amounts: &Amounts) -> anyhow::Result<()> {
         &amounts.seeds.to_string(),
         "--keep-going",
     ])
+}
+
+fn test_arm() -> anyhow::Result<()> {
+    ensure!(cfg!(target_arch = "x86_64"), "this step needs x86-64, on which it emulates ARM");
+    arm::check_tools()?;
+    let core = arm::test_core();
+    let cluster = test_arm_package();
+    core.and(cluster)
+}
+
+/// Builds the packages for ARM, and runs the program of the archive in a cluster of both processors.
+fn test_arm_package() -> anyhow::Result<()> {
+    let scratch = tempfile::tempdir()?;
+    let folder = scratch.path().display().to_string();
+    dist::run(&["--target", arm::TARGET, "--output", &folder])?;
+    let unpack = "tar --extract --strip-components=1 --file remex-*.tar.gz";
+    output(Command::new("sh").args(["-c", unpack]).current_dir(&folder))?;
+    acceptance(&["arm", "--arm-program", &format!("{folder}/bin/remex")])
 }
 
 /// Each day has seeds that have never run.

@@ -1,11 +1,10 @@
 //! The resources that the nodes use during a measurement.
 
 use std::fs;
-use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use rustix::fs::{major, minor};
+use rustix::fs::{major, minor, stat};
 
 use crate::cluster::Cluster;
 use crate::wait;
@@ -47,7 +46,7 @@ impl Usage {
 /// `write_bytes` of `/proc/PID/io` would be several times too high, because it counts a whole folio of the page cache for
 /// each append to a log.
 fn written_to_device(path: &Path) -> Option<u64> {
-    let device = fs::metadata(path).ok()?.dev();
+    let device = stat(path).ok()?.st_dev;
     let file = format!("/sys/dev/block/{}:{}/stat", major(device), minor(device));
     let sectors: u64 = fs::read_to_string(file).ok()?.split_whitespace().nth(6)?.parse().ok()?;
     Some(sectors * 512)

@@ -115,6 +115,7 @@ fn doctor_explains_a_lost_quorum_and_a_node_that_does_not_respond() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn slow_disk_and_shifted_clock_of_an_idle_member_are_found() {
     let (shim, mut cluster) = (Shim::build(), prepare(3));
     SlowDisk::attach_to(&shim, cluster.node(1), Duration::from_millis(30), "/log");
@@ -130,6 +131,7 @@ fn slow_disk_and_shifted_clock_of_an_idle_member_are_found() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn hung_disk_is_found_although_nothing_waits_for_it() {
     let (shim, mut cluster) = (Shim::build(), prepare(1));
     let disk = SlowDisk::attach_to(&shim, cluster.node(0), Duration::ZERO, "/engine");
@@ -172,6 +174,7 @@ fn leader_whose_disk_hangs_streams_the_next_leader() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn expiring_certificates_are_found_until_they_are_replaced() {
     let (shim, mut cluster) = (Shim::build(), prepare(1));
     let dir = cluster.directory().join("certs").display().to_string();

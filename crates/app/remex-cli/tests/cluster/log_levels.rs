@@ -10,11 +10,11 @@ use std::{
 };
 
 use remex_testkit::cluster::{Cluster, Node, TEST_TIMEOUT, new_command};
+use remex_testkit::wait;
 #[cfg(target_os = "linux")]
 use remex_testkit::{
     cluster::{Logs, Process, ports},
     http::HttpClient,
-    wait,
 };
 
 #[cfg(target_os = "linux")]

@@ -17,7 +17,6 @@ mod delivery;
 mod dev;
 mod disk_copies;
 mod disk_damage;
-#[cfg(target_os = "linux")]
 pub(crate) mod doctor;
 mod documents;
 mod dry_run;

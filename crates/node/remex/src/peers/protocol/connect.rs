@@ -18,6 +18,7 @@ use super::refusal::{Refusal, RefusalCode};
 use crate::Security;
 
 /// Log filters of users contain this name, so it does not follow the module.
+#[cfg(target_os = "linux")]
 const LOG_TARGET: &str = "remex::peer_protocol::connect";
 
 /// A connection after a successful handshake.

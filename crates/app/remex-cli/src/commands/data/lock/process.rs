@@ -6,7 +6,9 @@ use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::Command;
 
 use remex_client::LockGuard;
-use rustix::process::{Pid, Signal, getpgrp, getpid, getppid};
+#[cfg(target_os = "linux")]
+use rustix::process::Signal;
+use rustix::process::{Pid, getpgrp, getpid, getppid};
 use rustix::termios::tcgetpgrp;
 use tokio::process::Child;
 

@@ -1,7 +1,6 @@
 //! The process between `remex lock` and its command. It stops all processes of the command, also after `remex lock` is killed.
 
 use std::ffi::OsString;
-use std::fs;
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, getppid};
@@ -29,7 +28,7 @@ pub(super) async fn run(parent: i32, lock: &str, command: &[OsString]) -> Result
     let mut exits = signal(SignalKind::child()).map_err(cannot_start)?;
     // A process that was started as `/proc/self/exe` would have the name `exe` in `ps` and `top`.
     #[cfg(target_os = "linux")]
-    fs::write("/proc/self/comm", "remex").ok();
+    std::fs::write("/proc/self/comm", "remex").ok();
     let mut tree = Tree::start(lock, command, [])?;
     let (mut is_interrupted, mut must_kill) = (false, false);
     loop {

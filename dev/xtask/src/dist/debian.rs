@@ -9,8 +9,8 @@ use anyhow::Context;
 
 use super::processor::Processor;
 use super::{
-    LICENSE, MANUAL_PAGES, SETTINGS, SYSTEM_USER, UNIT, VARIABLES, ZSH_COMPLETION, create_parent,
-    output, reset_permissions, write,
+    DOCUMENTS, LICENSE, MANUAL_PAGES, SETTINGS, SYSTEM_USER, UNIT, VARIABLES, ZSH_COMPLETION,
+    create_parent, links, output, reset_permissions, write,
 };
 use crate::arm;
 use crate::commands::root;
@@ -106,6 +106,7 @@ fn move_files(files: &Path, package: &Path) -> anyhow::Result<()> {
     for unused in [SYSTEM_USER, LICENSE] {
         fs::remove_file(files.join(unused))?;
     }
+    links::remove_dead(&files.join(DOCUMENTS))?;
     for (from, to) in MOVES {
         create_parent(&package.join(to))?;
         fs::rename(files.join(from), package.join(to))?;

@@ -5,6 +5,7 @@
 
 mod debian;
 mod licenses;
+mod links;
 mod processor;
 
 use std::path::{Path, PathBuf};
@@ -21,6 +22,7 @@ const UNIT: &str = "lib/systemd/system/remex.service";
 const SYSTEM_USER: &str = "lib/sysusers.d/remex.conf";
 const SETTINGS: &str = "share/remex/remex.toml";
 const VARIABLES: &str = "share/remex/remex.env";
+const DOCUMENTS: &str = "share/doc/remex";
 const LICENSE: &str = "share/doc/remex/LICENSE";
 const LIBRARY_LICENSES: &str = "share/doc/remex/third-party.txt";
 const MANUAL_PAGES: &str = "share/man/man1";
@@ -38,6 +40,8 @@ const COPIES: &[(&str, &str)] = &[
     ("SECURITY.md", "share/doc/remex/SECURITY.md"),
     ("docs", "share/doc/remex/docs"),
     ("deploy/monitoring", "share/doc/remex/deploy/monitoring"),
+    ("crates/api/remex-http/docs", "share/doc/remex/crates/api/remex-http/docs"),
+    ("crates/api/remex-http/openapi.json", "share/doc/remex/crates/api/remex-http/openapi.json"),
 ];
 
 /// Shells, and the paths at which they find a completion script.
@@ -135,6 +139,7 @@ fn add_other_files(processor: Processor, files: &Path) -> anyhow::Result<()> {
         create_parent(&to)?;
         output(Command::new("cp").arg("-R").arg(root().join(from)).arg(to))?;
     }
+    links::remove_dead(&files.join(DOCUMENTS))?;
     write(&files.join(LIBRARY_LICENSES), &licenses::collect(processor)?)?;
     reset_permissions(files)
 }

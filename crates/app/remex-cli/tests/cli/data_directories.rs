@@ -235,3 +235,16 @@ fn data_of_etcd_ends_a_start_with_the_code_that_prevents_restarts() {
         assert_eq!(machine.assert_refused(line, "etcd"), Some(9), "{line}");
     }
 }
+
+#[test]
+#[ignore = "needs root"]
+fn recovery_as_root_names_the_chown_for_the_user_of_the_node() {
+    let machine = Machine::with_node();
+    machine.while_foreign("d", || {
+        let mut command = machine.command();
+        command.args(RECOVER.split(' ')).current_dir(machine.root.path());
+        let output = command.output().unwrap();
+        let notes = String::from_utf8(output.stderr).unwrap();
+        assert!(output.status.success() && notes.contains("run: chown -R 65534 d/\n"), "{notes}");
+    });
+}

@@ -1,5 +1,6 @@
 //! `remex snapshot restore`: creates a new cluster from a snapshot.
 
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -7,6 +8,7 @@ use remex::OpenError;
 use remex::offline::{self, NewCluster};
 use remex_daemon::writable::check_writable;
 use remex_input::lookup;
+use rustix::process::geteuid;
 
 use super::verify;
 use crate::commands::dry_run::{self, DryRun};
@@ -106,12 +108,28 @@ pub(crate) fn print_created(
     globals.note(&format!(
         "{name} is the only member of the new cluster {cluster}, at revision {revision}."
     ));
+    globals.note("If the old cluster had scheduled backups, they are paused: see `remex doctor`.");
     note_start(Some(name), data_dir, globals);
     Ok(())
 }
 
+/// Root can write to the directory of a service, which then cannot read the new files.
+fn warn_of_other_owner(data_dir: &Path) {
+    let Ok(directory) = data_dir.metadata() else { return };
+    let owner = directory.uid();
+    if geteuid().is_root() && owner != 0 {
+        // With the slash, chown follows a link to the directory.
+        let path = shell::quoted(&data_dir.join("").display().to_string());
+        output::note_line(&format!(
+            "warning: the new files belong to root, unlike their directory; before you start the \
+             node, run: chown -R {owner} {path}"
+        ));
+    }
+}
+
 /// Explains how to start the cluster of a new data directory. The directory does not show which command runs its node.
 pub(crate) fn note_start(name: Option<&str>, data_dir: &Path, globals: &Globals) {
+    warn_of_other_owner(data_dir);
     let name = name.map(|name| format!(" --name {name}")).unwrap_or_default();
     let data_dir = shell::quoted(&data_dir.display().to_string());
     for line in [

@@ -97,8 +97,13 @@ impl Candidate {
 
     fn parse(&self, format: Format) -> Result<Document, String> {
         let bytes = &self.value.bytes;
-        let setting = if self.rule.schema.is_some() { "value-schema" } else { "value-format" };
         let invalid = |cause: String| {
+            let setting = match (&self.rule.schema, self.rule.format) {
+                (Some(stored), ValueFormat::Any | ValueFormat::ByExtension) => {
+                    format!("value-schema of {}", describe_keys(stored))
+                }
+                _ => "value-format".to_owned(),
+            };
             format!("is not valid {format}, which the setting {setting} requires: {cause}")
         };
         // YAML and TOML allow this, but it is the typical output of a command that has failed.
@@ -115,11 +120,7 @@ impl Candidate {
 fn validate(document: &Document, schema: &Schema, stored: &StoredSchema, lane: Lane) -> Verdict {
     let work_max = if lane == Lane::Quick { QUICK_WORK_MAX } else { WORK_MAX };
     let Err(refusal) = schema.check(document, work_max) else { return Verdict::Valid };
-    let keys = if stored.prefix.is_empty() {
-        "all keys".to_owned()
-    } else {
-        quoted(&Key::new(stored.prefix.clone()))
-    };
+    let keys = describe_keys(stored);
     Verdict::Invalid(match refusal {
         Refusal::TooMuchWork if lane == Lane::Quick => return Verdict::NeedsSlowLane,
         Refusal::TooMuchWork => {
@@ -130,6 +131,14 @@ fn validate(document: &Document, schema: &Schema, stored: &StoredSchema, lane: L
         Refusal::TooDeep => format!("is nested too deeply for the value-schema of {keys}"),
         Refusal::Mismatch(places) => format!("does not match the value-schema of {keys}: {places}"),
     })
+}
+
+fn describe_keys(stored: &StoredSchema) -> String {
+    if stored.prefix.is_empty() {
+        "all keys".to_owned()
+    } else {
+        quoted(&Key::new(stored.prefix.clone()))
+    }
 }
 
 #[cfg(test)]
@@ -174,6 +183,21 @@ mod tests {
         assert_eq!(check("json", "a/", &"".into()), Verdict::Valid);
         assert_eq!(check("{}", "a", &"{".into()), Verdict::Valid);
         assert_ne!(check(r#"{"type":"string"}"#, "a", &Value::json("1.10")), Verdict::Valid);
+    }
+
+    #[test]
+    fn syntax_error_names_the_setting_that_requires_the_format() {
+        let mut settings = ClusterSettings::default();
+        for (setting, rule, named) in [
+            (SettingId::VALUE_SCHEMA, "{}", "db/pool"),
+            (SettingId::VALUE_FORMAT, "json", "value-format"),
+        ] {
+            settings.change(&SettingChange::parse(setting, "db/pool".into(), rule).unwrap());
+            let candidate =
+                Candidate::new(settings.value_rules(), &"db/pool_mode".into(), &"{".into(), 0);
+            let reason = candidate.unwrap().parse(Format::Json).unwrap_err();
+            assert!(reason.contains(named), "{reason}");
+        }
     }
 
     #[test]

@@ -48,7 +48,9 @@ impl Check {
     /// Returns the name in the API, and what the check expects.
     pub(super) fn describe(self) -> (&'static str, &'static str) {
         match self {
-            Self::Quorum => ("quorum", "all members work, and a cluster can lose a voter"),
+            Self::Quorum => {
+                ("quorum", "all members work, and a cluster of several voters can lose one")
+            }
             Self::DiskSpeed => ("disk_speed", "each disk syncs within 20 ms"),
             Self::DiskSpace => ("disk_space", "no disk is nearly full"),
             Self::Clocks => ("clocks", "the clocks differ by less than 500 ms"),

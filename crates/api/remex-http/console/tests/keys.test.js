@@ -334,7 +334,9 @@ test('a repeated save finds no conflict with its own first attempt', async (t) =
   await cluster.put('edit/twice', '1');
   const { page } = await openView(t, 'keys?key=edit/twice&edit');
   await page.getByLabel('Value', { exact: true }).fill('2');
-  await page.route(/\/v1\/kv\/-\?name=edit/, (route) => route.fetch().then(() => route.abort()), { times: 1 });
+  // The preview sends a dry run to the same path, which can come first.
+  const isSave = (url) => url.pathname === '/v1/kv/-' && !url.searchParams.has('dry_run');
+  await page.route(isSave, (route) => route.fetch().then(() => route.abort()), { times: 1 });
   await click(page, 'Save');
   await sees(page.locator('.form-error'), 'may have been applied');
   await click(page, 'Save');

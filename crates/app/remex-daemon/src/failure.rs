@@ -4,7 +4,7 @@ use std::fmt;
 
 use remex::{Fatal, OpenError};
 
-/// The failure of a node or of its settings. Its texts can contain control characters from files and other nodes.
+/// The failure of a node or of its settings. Its message can contain control characters from files and other nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
     /// The program derives its exit code from this.
@@ -44,7 +44,7 @@ impl Failure {
         Self::new(FailureKind::Other, message)
     }
 
-    /// Converts the error of work on a data directory before the start. A directory that is in use or has other data is protected.
+    /// Like `From<OpenError>`, but a directory that is in use or has other data also counts as [`FailureKind::Protected`].
     pub(crate) fn of_directory(error: OpenError) -> Self {
         match error {
             OpenError::Locked { .. } | OpenError::Identity(_) => {

@@ -30,7 +30,7 @@ pub(crate) async fn resolve(config: &mut Config, urls: &[Endpoint], tls: Option<
         let ask = async |url: &Endpoint| {
             // A new node needs a complete list. A member gets slow names from `resolve_later`.
             if !is_member {
-                // The request reports a name without an address.
+                // If the lookup fails, the request below reports that.
                 drop(remex_tls::dns::resolve(&url.authority()).await);
             }
             peer_address(&url.clone().with_optional_tls(tls.clone()), REQUEST_TIMEOUT).await

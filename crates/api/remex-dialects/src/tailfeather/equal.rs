@@ -1,4 +1,4 @@
-//! Compares JSON texts as clients of TailFeather expect, which keep fractions as `f64`.
+//! Compares JSON texts by their meaning. Integers are equal if their digits are, and other numbers are compared as `f64`.
 
 use remex_ops::json::Json;
 

@@ -128,7 +128,9 @@ impl Globals {
                 }
             })
         })?;
-        if let Some(text) = variable(BASIC_AUTH).filter(|_| target.has_basic_auth) {
+        if target.has_basic_auth
+            && let Some(text) = variable(BASIC_AUTH)
+        {
             let (user, password) = text.split_once(':').ok_or_else(|| {
                 Failure::usage(format!("{BASIC_AUTH} has no colon")).hint(BASIC_AUTH_HINT)
             })?;

@@ -5,21 +5,24 @@ use std::fs;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::MutexGuard;
 
 use fastrand::Rng;
 use remex_engine::{Engine, EngineError, LsmEngine, LsmOptions};
 
 use crate::damage::files;
 use crate::values::{self, sparse};
-use crate::{ingest, open};
+use crate::{ingest, lock_child_processes, open};
 
 /// A small file system in memory. It is unmounted when the value is dropped.
 struct TinyDisk {
     directory: tempfile::TempDir,
+    _child_processes: MutexGuard<'static, ()>,
 }
 
 impl TinyDisk {
     fn mount(bytes: u64) -> Self {
+        let child_processes = lock_child_processes();
         let directory = tempfile::tempdir().unwrap();
         let output = Command::new("mount")
             .args(["-t", "tmpfs", "-o", &format!("size={bytes}"), "tmpfs"])
@@ -27,7 +30,7 @@ impl TinyDisk {
             .output()
             .unwrap();
         assert!(output.status.success(), "cannot mount a tmpfs: {output:?}");
-        Self { directory }
+        Self { directory, _child_processes: child_processes }
     }
 
     fn path(&self) -> &Path {
@@ -42,10 +45,8 @@ impl TinyDisk {
         ballast.set_len(length - left as u64).unwrap();
     }
 
-    /// Frees the space that `fill` has used. The file is truncated first, because child processes
-    /// of other tests may have inherited the open file.
+    /// Frees the space that `fill` has used.
     fn free(&self) {
-        fs::File::create(self.ballast()).unwrap();
         fs::remove_file(self.ballast()).unwrap();
     }
 
@@ -56,6 +57,11 @@ impl TinyDisk {
 
 impl Drop for TinyDisk {
     fn drop(&mut self) {
+        // After a failure, the engine leaves its tables open, and a second panic would abort all other tests.
+        if std::thread::panicking() {
+            drop(Command::new("umount").arg("--lazy").arg(self.path()).output());
+            return;
+        }
         let output = Command::new("umount").arg(self.path()).output();
         assert!(
             output.is_ok_and(|output| output.status.success()),

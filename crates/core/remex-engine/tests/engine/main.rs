@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::ops::Bound;
 use std::path::Path;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use fastrand::Rng;
@@ -33,6 +34,13 @@ const OPTIONS: LsmOptions = LsmOptions {
 fn open(directory: &Path) -> Result<LsmEngine, EngineError> {
     // Some keys of the tests are below this bound, and some are not.
     LsmEngine::open(directory, OPTIONS).inspect(|engine| engine.expect_gets_below(&[0xff]))
+}
+
+/// Keeps other tests from starting processes. Until a child has loaded its program, it holds all open files of the
+/// tests. A file that is deleted in that time would free its space too late for a test of a full disk.
+fn lock_child_processes() -> MutexGuard<'static, ()> {
+    static CHILD_PROCESSES: Mutex<()> = Mutex::new(());
+    CHILD_PROCESSES.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn key(rng: &mut Rng) -> Vec<u8> {

@@ -7,7 +7,7 @@ use std::process::Command;
 use remex_engine::Engine;
 use remex_input::open_files::FileBudget;
 
-use crate::{ingest, open};
+use crate::{ingest, lock_child_processes, open};
 
 const LIMIT: usize = 256;
 
@@ -21,6 +21,7 @@ fn engines_leave_the_files_of_clients_free_and_close_their_own() {
         // The limit must not apply to the other tests.
         let script = format!("ulimit -n {LIMIT} && exec {runner} \"$0\" open_files::");
         let program = std::env::current_exe().unwrap();
+        let _child_processes = lock_child_processes();
         let output = Command::new("sh").args(["-c", &script]).arg(program).output().unwrap();
         assert!(String::from_utf8_lossy(&output.stdout).contains("ok. 1 passed"), "{output:?}");
         return;

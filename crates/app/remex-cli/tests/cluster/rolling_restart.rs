@@ -179,7 +179,9 @@ fn upgrade_and_downgrade_fail_no_request() {
 #[ignore = "needs another build of Remex in REMEX_PREVIOUS; run it with: cargo xtask upgrade COMMIT"]
 fn upgrade_and_downgrade_keep_large_values() {
     let previous = previous_release();
-    let mut cluster = Cluster::start(&Plan { binary: previous.clone(), ..plan(3) }).unwrap();
+    // By default, release 0.1 accepts only values of 16 KiB.
+    let plan = Plan::new(&previous, 3, &["--max-value-bytes", "1MiB"]);
+    let mut cluster = Cluster::start(&plan).unwrap();
     let [first, second, filler] = ["1", "2", "f"].map(|letter| letter.repeat(512 << 10));
     // These 64 MiB make the leader raise the cluster version, if all members support value files.
     let fill =

@@ -3,7 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-use remex_testkit::cluster::{TEST_TIMEOUT, new_command};
+use remex_testkit::cluster::{Signal, TEST_TIMEOUT, new_command};
+use rustix::fs::{Mode, OFlags};
 
 use crate::cli::{CommandOutput, launch, remex_command, run};
 
@@ -59,6 +60,25 @@ fn named_pipe_instead_of_file_is_an_error() {
         assert_eq!(output.code, Some(2), "{output:?}");
         assert!(output.stderr.contains("must be a regular file"), "{output:?}");
     }
+}
+
+#[test]
+fn signal_ends_a_check_that_waits_for_a_file() {
+    let folder = tempfile::tempdir().unwrap();
+    let pipe = folder.path().join("pipe");
+    make_pipe(&pipe);
+    let line = "as etcd --check --cert-file pipe --key-file pipe --listen-client-urls https://127.0.0.1:0 \
+        --advertise-client-urls https://127.0.0.1:0 --listen-peer-urls http://127.0.0.1:0";
+    let mut command = remex_command(&Vec::from_iter(line.split(' ')));
+    command.current_dir(folder.path());
+    let (mut process, _logs) = launch(command);
+    // This succeeds only if the pipe has a reader.
+    let open = || {
+        rustix::fs::open(&pipe, OFlags::WRONLY | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty())
+    };
+    let _writer = process.wait_until("the check reads the pipe", |_| open().ok()).unwrap();
+    process.signal(Signal::TERM).unwrap();
+    assert!(!process.wait_exit(TEST_TIMEOUT).unwrap().success());
 }
 
 /// A report can come from another machine, so its texts must not change the printed table.

@@ -34,6 +34,8 @@ impl Machines {
     /// Creates the machines without their limits, so that they can be filled quickly.
     pub(super) fn create(parent: &Path) -> anyhow::Result<Self> {
         let mut machines = Self { directory: TempDir::new_in(parent)?, removals: Vec::new() };
+        // The disks are in memory, because the disk of the host could stall all three at once.
+        machines.add("mount -t tmpfs remex-disks .", "umount --lazy .".to_owned())?;
         let hub = namespace(CLIENTS);
         for machine in (0..=CLIENTS).rev() {
             let name = namespace(machine);

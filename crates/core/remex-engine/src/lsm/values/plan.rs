@@ -30,8 +30,8 @@ impl Thoroughness {
         unneeded_bytes * 100 > all_bytes * self.unneeded_percent_max()
     }
 
-    /// A lower limit saves space, but writes more: freeing one byte copies up to 2.3 bytes at 30 %, and up to 24 at 4
-    /// %.
+    /// A lower limit saves space, but writes more: freeing one byte copies up to 2.3 bytes at 30 %,
+    /// and up to 24 at 4 %.
     fn unneeded_percent_max(self) -> u64 {
         match self {
             Self::Regular => 30,

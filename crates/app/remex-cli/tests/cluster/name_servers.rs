@@ -17,6 +17,7 @@ fn write_slow_program(directory: &Path) -> PathBuf {
     let resolver = format!("nameserver {NAME_SERVER}\nsearch .\noptions timeout:6 attempts:1\n");
     fs::write(directory.join("resolv.conf"), resolver).unwrap();
     fs::write(directory.join("nsswitch.conf"), "hosts: dns files\n").unwrap();
+    fs::write(directory.join("hosts"), "").unwrap();
     let script = format!(
         "#!/bin/sh\nexec unshare --mount sh -ec 'for file in resolv.conf nsswitch.conf hosts; \
          do mount --bind {directory:?}/$file /etc/$file; done; exec \"$0\" \"$@\"' {:?} \"$@\"\n",
@@ -26,7 +27,9 @@ fn write_slow_program(directory: &Path) -> PathBuf {
     fs::write(&program, script).unwrap();
     fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
     // A child process of another test may hold the new file open for a moment.
-    wait::until("executable script", || new_command(&program).arg("--version").output().is_ok());
+    wait::until("executable script", || {
+        new_command(&program).arg("--version").output().is_ok_and(|it| it.status.success())
+    });
     program
 }
 

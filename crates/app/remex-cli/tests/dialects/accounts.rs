@@ -179,7 +179,8 @@ fn accounts_survive_the_move_and_the_way_back_and_a_loss_needs_consent() {
     stop(sandbox, node);
     let restore = format!("snapshot restore back.db --data-dir=back {own}");
     // etcd 3.6 has moved this command to another program.
-    let has_etcdutl = new_command("etcdutl").arg("version").output().is_ok();
+    let has_etcdutl =
+        new_command("etcdutl").arg("version").output().is_ok_and(|it| it.status.success());
     let program = if has_etcdutl { "etcdutl" } else { "etcdctl" };
     run_tool(sandbox, program, &restore.split(' ').collect::<Vec<_>>());
     start_etcd(sandbox, "back", &urls, client);

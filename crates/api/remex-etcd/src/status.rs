@@ -220,6 +220,12 @@ impl Status {
         &self.message
     }
 
+    /// Returns whether this is [`Status::TOO_MANY_REQUESTS`] with any code, because etcd 3.5 sends its text with
+    /// [`Code::Unknown`].
+    pub fn is_overload(&self) -> bool {
+        self.message == Self::TOO_MANY_REQUESTS.message
+    }
+
     /// Returns the code of the store's error that this status reports.
     pub(crate) fn cause(&self) -> Option<ErrorCode> {
         if let Origin::Store(code) = self.origin { Some(code) } else { None }

@@ -172,9 +172,7 @@ fn failed(status: Status) -> Failed {
         Code::Unavailable | Code::DeadlineExceeded => {
             Failed::without_response("unavailable", detail)
         }
-        Code::ResourceExhausted if status == Status::TOO_MANY_REQUESTS => {
-            Failed::without_response("overloaded", detail)
-        }
+        _ if status.is_overload() => Failed::without_response("overloaded", detail),
         Code::Unauthenticated | Code::PermissionDenied => Failed::rejected("denied", detail),
         _ if status == Status::USER_EMPTY => Failed::rejected("unauthenticated", detail),
         _ => Failed::rejected("bad_request", detail),
@@ -229,5 +227,20 @@ impl GrpcWatcher {
             on_event(Event { revision, previous, value: &record.value });
         }
         Ok(events.len() as u64)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn overload_of_either_store_does_not_end_the_benchmark() {
+        for code in [Code::Unknown, Code::ResourceExhausted] {
+            let failure = failed(Status::new(code, "etcdserver: too many requests"));
+            assert_eq!(failure.code, "overloaded");
+            assert_eq!(failure.hint, None);
+        }
+        assert!(failed(Status::new(Code::Unknown, "another error")).hint.is_some());
     }
 }

@@ -201,7 +201,8 @@ impl Link {
     /// Returns whether a new connection or a later attempt may succeed.
     pub(super) fn is_temporary(&self, status: &Status) -> bool {
         matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded | Code::Canceled)
-            || [Status::TOO_MANY_REQUESTS, Status::NOT_FOR_LEARNER].contains(status)
+            || status.is_overload()
+            || *status == Status::NOT_FOR_LEARNER
             || self.needs_new_token(status)
     }
 

@@ -137,7 +137,7 @@ class Steps:
         wait_for(f"Remex on {machine.name}", lambda: name_store(machine) == "remex")
         with self._trial.check("only the API server of the swapped member fails, as the guide says"):
             api = self._cluster.connect(machine)
-            # The API server probes its store at most once per second, and else repeats the last result.
+            # The API server caches the result of this probe, so the failure appears only later.
             wait_for("a failed probe of the store", lambda: api.status_of("GET", "/readyz/etcd") == 500)
             self._clients[self._cluster.first.name].wait_for_writes()
         self._move.cancel_swap(machine)

@@ -13,13 +13,15 @@ pub(crate) const ROW_HEIGHT: f64 = 36.0;
 pub(crate) const BAR_HEIGHT: f64 = 13.0;
 
 /// The chart has its own background, so it stays readable if a page has another theme than the system.
+/// It avoids CSS variables, because image viewers that use librsvg draw such colors black.
 pub(crate) const STYLE: &str = "\
-svg{--back:#fff;--text:#1f2328;--grid:#d8dee4;--grpc:#0b62c4;--http:#e08a1e}
-@media(prefers-color-scheme:dark){svg{--back:#0d1117;--text:#e6edf3;--grid:#30363d;--grpc:#4493f8;--http:#f0b35a}}
-text{font:13px system-ui,sans-serif;fill:var(--text)}
+text{font:13px system-ui,sans-serif}
 .title{font-size:16px;font-weight:600}.value{font-size:12px}.end{text-anchor:end}.middle{text-anchor:middle}
-.back{fill:var(--back)}.spread{fill:var(--text)}.grpc{fill:var(--grpc)}.http{fill:var(--http)}.other{fill:#8c959f}
-.grid{stroke:var(--grid)}.etcd{stroke:var(--text);stroke-width:1.5;stroke-dasharray:4 3}";
+.other{fill:#8c959f}.etcd{stroke-width:1.5;stroke-dasharray:4 3}
+.back{fill:#fff}text,.spread{fill:#1f2328}.etcd{stroke:#1f2328}.grid{stroke:#d8dee4}.grpc{fill:#0b62c4}.http{fill:#e08a1e}
+@media(prefers-color-scheme:dark){
+.back{fill:#0d1117}text,.spread{fill:#e6edf3}.etcd{stroke:#e6edf3}.grid{stroke:#30363d}.grpc{fill:#4493f8}.http{fill:#f0b35a}
+}";
 
 const SERIES: [(Target, &str); 2] = [(Target::Grpc, "grpc"), (Target::Http, "http")];
 

@@ -14,14 +14,16 @@ const PANEL_HEIGHT: f64 = PLOT_HEIGHT + 50.0;
 const BOTTOM: f64 = TOP + 3.0 * PANEL_HEIGHT + PLOT_HEIGHT;
 
 const LINE_STYLE: &str = "\
-svg{--n1:#d97d0d;--n2:#1a9e77;--n3:#0b62c4;--puts:#8250df;--gets:#6e7781;--kill:#cf222e}
-@media(prefers-color-scheme:dark){svg{--n1:#f0b35a;--n2:#3fc9a0;--n3:#4493f8;--puts:#bc8cff;--gets:#9198a1;--kill:#ff7b72}}
 .curve{fill:none;stroke-width:1.4;stroke-linejoin:round;stroke-linecap:round}
-.name{font-weight:600}.note{font-size:12px;opacity:.75}.filling{fill:var(--grid);opacity:.6}
-.kill{stroke:var(--kill);stroke-dasharray:2 3;opacity:.45}
-.leader,.follower{stroke:var(--kill);fill:var(--back)}.leader{fill:var(--kill)}";
+.name{font-weight:600}.note{font-size:12px;opacity:.75}.filling{opacity:.6}.kill{stroke-dasharray:2 3;opacity:.45}
+.n1{stroke:#d97d0d}.n2{stroke:#1a9e77}.n3{stroke:#0b62c4}.puts{stroke:#8250df}.gets{stroke:#6e7781}
+.filling{fill:#d8dee4}.kill,.leader,.follower{stroke:#cf222e}.leader{fill:#cf222e}.follower{fill:#fff}
+@media(prefers-color-scheme:dark){
+.n1{stroke:#f0b35a}.n2{stroke:#3fc9a0}.n3{stroke:#4493f8}.puts{stroke:#bc8cff}.gets{stroke:#9198a1}
+.filling{fill:#30363d}.kill,.leader,.follower{stroke:#ff7b72}.leader{fill:#ff7b72}.follower{fill:#0d1117}
+}";
 
-/// The colors and the labels of the curves.
+/// The CSS classes and the labels of the curves.
 const NODE_CURVES: &[(&str, &str)] = &[("n1", "n1"), ("n2", "n2"), ("n3", "n3, never killed")];
 const LATENCY_CURVES: &[(&str, &str)] = &[("puts", "puts"), ("gets", "gets")];
 
@@ -96,7 +98,7 @@ fn draw_panel(record: &Record, figure: &Figure, top: f64, is_latency: bool) -> V
         parts.push(format!(r#"<path class="kill" d="M{x:.1} {top}v{PLOT_HEIGHT}"/>"#));
         parts.push(mark_kill(kill.was_leader, x, top));
     }
-    for (index, (color, name)) in curves.iter().enumerate().rev() {
+    for (index, (class, name)) in curves.iter().enumerate().rev() {
         let left = 136.0 + 66.0 * index as f64;
         parts.push(text("note", left + 21.0, top - 17.0, name));
         // The path begins with its stroke in the legend, and has a gap for each missing value.
@@ -108,7 +110,7 @@ fn draw_panel(record: &Record, figure: &Figure, top: f64, is_latency: bool) -> V
             );
             command = if value.is_some() { 'L' } else { 'M' };
         }
-        parts.push(format!(r#"<path class="curve" style="stroke:var(--{color})" d="{path}"/>"#));
+        parts.push(format!(r#"<path class="curve {class}" d="{path}"/>"#));
     }
     parts
 }

@@ -120,7 +120,9 @@ impl Joiner {
                     return Err(OpenError::Removed(format!("{}; {hint}", error.detail)));
                 }
                 Phase::Rejoining { cluster, addresses: known } => {
-                    let all = known.iter().chain(addresses);
+                    // The lists usually overlap, and each request to a silent member costs a timeout.
+                    let only_listed = addresses.iter().filter(|address| !known.contains(address));
+                    let all = known.iter().chain(only_listed);
                     progress.applicant.request_join(all, Some(*cluster), &phase).await?;
                     PAUSE
                 }

@@ -5,6 +5,7 @@
 
 use std::fs;
 
+use remex_testkit::cluster::ports::free_address;
 use remex_testkit::cluster::{Cluster, Node, TEST_TIMEOUT};
 use remex_testkit::wait;
 
@@ -12,6 +13,11 @@ use crate::cluster::load::Load;
 use crate::cluster::{
     SHORT_TIMEOUT, binary, copy_folder, get, node_id, put, send, start, wait_for_log_line,
 };
+
+/// Part of the refusal of a second process, if its copy of the disk has all that the member has acknowledged.
+const RUNS_TWICE: &str = "copies of one data directory";
+/// Part of the refusal of a process whose copy lacks something. It takes precedence over [`RUNS_TWICE`].
+const OLD_COPY: &str = "restored from an old copy";
 
 fn follower(cluster: &Cluster) -> usize {
     let leader = cluster.wait_leader().unwrap();
@@ -22,6 +28,17 @@ fn follower(cluster: &Cluster) -> usize {
 fn roll_back(node: &Node, copy: &std::path::Path) {
     fs::remove_dir_all(node.data_directory()).unwrap();
     copy_folder(copy, node.data_directory());
+}
+
+/// Prepares a node with the name and a copy of the data of a stopped node, at other addresses.
+fn copy_node(cluster: &Cluster, original: usize) -> Node {
+    let original = &cluster.nodes()[original];
+    let directory = cluster.directory().join("copy");
+    fs::create_dir(&directory).unwrap();
+    let addresses = (free_address().unwrap(), free_address().unwrap());
+    let copied_node = Node::new(original.name(), binary(), &directory, addresses, &[]);
+    copy_folder(original.data_directory(), copied_node.data_directory());
+    copied_node
 }
 
 #[test]
@@ -124,17 +141,19 @@ fn two_nodes_with_the_same_disk_never_both_serve() {
     let others: Vec<usize> = (0..3).filter(|node| *node != victim).collect();
     load.use_nodes(&others);
     cluster.node(victim).kill().unwrap();
-    let directory = tempfile::tempdir().unwrap();
-    let name = cluster.nodes()[victim].name().to_owned();
-    let free = || remex_testkit::cluster::ports::free_address().unwrap();
-    let mut copied_node = Node::new(&name, binary(), directory.path(), (free(), free()), &[]);
-    copy_folder(cluster.nodes()[victim].data_directory(), copied_node.data_directory());
+    let mut copied_node = copy_node(&cluster, victim);
     cluster.node(victim).start().unwrap();
     copied_node.start().unwrap();
-    {
-        let nodes: Vec<&Node> = cluster.nodes().iter().chain([&copied_node]).collect();
-        wait_for_log_line(&nodes, &["copies of one data directory"]);
-    }
+    // The reason depends on whether the first process has acknowledged a write before the second one connects.
+    // The next two tests force one reason each.
+    let has_refused = |node: &&Node| {
+        let log = node.logs().stderr().unwrap();
+        log.contains(RUNS_TWICE) || log.contains(OLD_COPY)
+    };
+    wait::until("the refusal of one process", || {
+        let mut nodes = cluster.nodes().iter().chain([&copied_node]);
+        nodes.find(has_refused).ok_or_else(|| cluster.log_tails())
+    });
     load.wait_writes(200);
     // The cluster accepts the copied node or the original node, whichever connects first, but never both.
     let is_ready = |node: &Node| node.get("/readyz").is_ok_and(|reply| reply.status == 200);
@@ -152,6 +171,49 @@ fn two_nodes_with_the_same_disk_never_both_serve() {
     load.wait_writes(50);
     let counts = load.check_history();
     assert!(counts.written > 250, "{counts:?}");
+}
+
+#[test]
+fn current_copy_of_a_running_member_is_refused_as_a_second_process() {
+    // Two of four nodes have no quorum. So nothing is committed, and the copy stays current however late it starts.
+    let mut cluster = start(4);
+    cluster.nodes_mut().iter_mut().for_each(|node| node.kill().unwrap());
+    let (witness, original) = (0, 1);
+    let mut copied_node = copy_node(&cluster, original);
+    cluster.node(witness).start().unwrap();
+    cluster.node(original).start().unwrap();
+    copied_node.start().unwrap();
+    let nodes = [&cluster.nodes()[witness], &cluster.nodes()[original], &copied_node];
+    wait_for_log_line(&nodes, &["n2 runs twice", RUNS_TWICE]);
+}
+
+#[test]
+fn old_copy_of_a_running_member_gives_up_its_id_and_stays_out() {
+    let mut cluster = start(3);
+    let original = follower(&cluster);
+    let id = node_id(&cluster.nodes()[original]);
+    cluster.node(original).kill().unwrap();
+    let mut copied_node = copy_node(&cluster, original);
+    cluster.node(original).start().unwrap();
+    cluster.wait_ready().unwrap();
+    put(&cluster.nodes()[original], "color", "blue");
+
+    // The copy finds this address in its data as well.
+    let listed = cluster.nodes()[(original + 1) % 3].peer_address().to_string();
+    copied_node.set_flags(&["--join".to_owned(), listed.clone()]);
+    copied_node.start().unwrap();
+    wait_for_log_line(&[&copied_node], &[OLD_COPY]);
+    wait_for_log_line(&[&copied_node], &["has the same name", "another --name"]);
+    let log = copied_node.logs().stderr().unwrap();
+    for line in log.lines() {
+        let refusals = line.matches(&format!("{listed}: refused")).count();
+        assert!(refusals <= 1, "a member was asked twice: {line}");
+    }
+
+    assert_ne!(node_id(&copied_node), id);
+    assert_eq!(copied_node.get("/readyz").unwrap().status, 503);
+    assert_eq!(node_id(&cluster.nodes()[original]), id);
+    assert_eq!(get(&cluster.nodes()[original], "color"), "blue");
 }
 
 #[test]

@@ -47,6 +47,7 @@ impl Cluster {
         // An unknown node passes that check only while no leader is known. This node may then have missed the log
         // entry that added it.
         let peer = known_peer.unwrap_or_else(|| self.add_provisional(&remote.node));
+        // This comes last, so that a second process with an old copy gives up the node id instead of retrying with it.
         self.check_single(&peer, remote)?;
         Ok(peer)
     }

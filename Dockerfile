@@ -29,7 +29,7 @@ RUN --mount=type=cache,target=/usr/local/cargo/registry \
     && install --directory --mode 0700 /image/var/lib/remex
 
 FROM gcr.io/distroless/cc-debian13:nonroot AS base
-ARG VERSION=0.6.0
+ARG VERSION=0.7.0
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="Remex" \
       org.opencontainers.image.description="Highly available key/value store" \

@@ -7,14 +7,14 @@
 #
 # To add a fourth node:
 #   docker run --detach --name node-4 --network dockerraft --volume node-4:/var/lib/remex --env REMEX_NAME=node-4 \
-#     --env REMEX_PEER_ADVERTISE=node-4:7481 --env REMEX_JOIN=node-1:7481,node-2:7481,node-3:7481 remex:0.6.0
+#     --env REMEX_PEER_ADVERTISE=node-4:7481 --env REMEX_JOIN=node-1:7481,node-2:7481,node-3:7481 remex:0.7.0
 #
 # If the machine fails, all three nodes fail. For production see docs/how-to/deploy/README.md.
 
 name: remex
 
 x-node: &node
-  image: remex:0.6.0
+  image: remex:0.7.0
   # node-1 builds the image for all nodes. No registry has it.
   pull_policy: never
   restart: unless-stopped

@@ -142,7 +142,7 @@ spec:
           value: "4096"
         - name: REMEX_MAX_VALUE_BYTES
           value: 1536KiB
-        image: remex:0.6.0
+        image: remex:0.7.0
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:

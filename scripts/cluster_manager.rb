@@ -9,7 +9,7 @@ require 'optparse'
 require 'shellwords'
 
 ROOT = File.expand_path('..', __dir__)
-IMAGE = 'remex:0.6.0'
+IMAGE = 'remex:0.7.0'
 # Options of `remex dev`, with the options of this script that replace them in messages.
 OPTIONS = { '--client-port' => '--api-port', '--peer-port' => '--rpc-port', '--name-prefix' => '--node-prefix',
             '--write' => '--cluster-dir', '--nodes' => '--cluster-size' }.freeze

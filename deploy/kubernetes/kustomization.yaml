@@ -17,4 +17,4 @@ resources:
   - upgrade-guard.yaml
 images:
   - name: remex
-    newTag: 0.6.0
+    newTag: 0.7.0

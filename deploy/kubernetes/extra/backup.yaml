@@ -44,7 +44,7 @@ spec:
               type: RuntimeDefault
           containers:
             - name: backup
-              image: remex:0.6.0
+              image: remex:0.7.0
               # In a directory, the file name contains the cluster and the revision.
               args: [snapshot, save, /backups, "--endpoint=remex.$(POD_NAMESPACE).svc:7480", --timeout=10m]
               env:

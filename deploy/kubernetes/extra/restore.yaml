@@ -36,7 +36,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: restore
-      image: remex:0.6.0
+      image: remex:0.7.0
       args: [snapshot, restore, /backups/FILE, --data-dir=/var/lib/remex/data, --name=remex-0]
       envFrom:
         - secretRef:

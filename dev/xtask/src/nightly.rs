@@ -12,7 +12,7 @@ use crate::long_tests::{FUZZER_OPERATIONS, acceptance, crash, test, test_in, upg
 use crate::{arm, dist, fuzz};
 
 /// The commits of the releases before the last one. `.ci/run` upgrades from the last one.
-const EARLIER_RELEASES: [&str; 4] = ["e368541c", "8e65259d", "172ec683", "a592fc25"];
+const EARLIER_RELEASES: [&str; 5] = ["e368541c", "8e65259d", "172ec683", "a592fc25", "3974b372"];
 
 /// How often the steps repeat their work.
 struct Amounts {

@@ -62,4 +62,4 @@ pub use remex_command::{PreferredLeaders, mirror, value_rules};
 pub use remex_input::moment::Moment;
 
 /// The version of Remex. The crates have lower numbers, because programs depend on them with `version = "0.1"`.
-pub const VERSION: &str = "0.6.0";
+pub const VERSION: &str = "0.7.0";

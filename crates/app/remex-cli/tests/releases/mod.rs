@@ -1,7 +1,7 @@
 //! The promises to the users of each release: their programs compile, and their data opens whole.
 //!
 //! Each release has a folder with the name of its commit: `e368541c` is 0.1, `8e65259d` is 0.2, `172ec683` is 0.3,
-//! `a592fc25` is 0.4, and `3974b372` is 0.5. `cargo xtask freeze` has written these files:
+//! `a592fc25` is 0.4, `3974b372` is 0.5, and `93c839ed` is 0.6. `cargo xtask freeze` has written these files:
 //!
 //! | file | content |
 //! |---|---|
@@ -91,4 +91,16 @@ mod _a592fc25 {
 mod _3974b372 {
     include!("3974b372/api.rs");
     include!("3974b372/programs.rs");
+}
+
+#[expect(clippy::allow_attributes, reason = "`expect` cannot cover all warnings")]
+#[allow(
+    warnings,
+    clippy::all,
+    clippy::restriction,
+    reason = "frozen code, which only has to compile"
+)]
+mod _93c839ed {
+    include!("93c839ed/api.rs");
+    include!("93c839ed/programs.rs");
 }

@@ -175,7 +175,25 @@ impl Client {
         self.write_through_etcd(part)?;
         // The schedule raises the cluster version, without which a node writes no value files.
         self.write_backups(part)?;
-        self.write_large_values(part)
+        self.write_large_values(part)?;
+        self.write_value_rules_and_reason(part)
+    }
+
+    /// Writes the settings and the message that came with cluster version 9.
+    fn write_value_rules_and_reason(&mut self, part: &str) -> anyhow::Result<()> {
+        let prefix = format!("{part}/checked/");
+        for (name, value) in [("value-format", "json"), ("value-schema", r#"{"type":"integer"}"#)] {
+            let path = format!("/v1/settings/{name}?prefix={prefix}");
+            self.write("PUT", &path, value)?;
+            self.check(&path);
+        }
+        self.write("PUT", "/v1/settings/preferred-leaders", "n1")?;
+        self.write("PUT", &format!("/v1/kv/{prefix}port?message=for+the+sale"), "8080")?;
+        let history = request("GET", &format!("/v1/history/{prefix}port"), "");
+        let page = self.send(&history)?;
+        ensure!(page["items"][0]["message"] == "for the sale", "no message in {page}");
+        self.expect(history, json!({"items": page["items"]}));
+        Ok(())
     }
 
     /// Writes a current, a replaced and a deleted value for the value files of cluster version 7.

@@ -1,0 +1,1 @@
+// Written by `cargo xtask freeze programs`.

@@ -142,7 +142,7 @@ async fn range_that_fits_into_memory_needs_no_history() {
 }
 
 /// Joins the messages of `RangeStream`. `between` runs after each of them.
-async fn read_stream(
+pub(crate) async fn read_stream(
     client: &Client,
     request: &RangeRequest,
     between: impl AsyncFn(),
@@ -153,6 +153,7 @@ async fn read_stream(
     while let Some(message) = soon(receiver.next()).await? {
         assert_eq!((whole.header, whole.more, whole.count), (None, false, 0), "before the end");
         let part = message.range_response.unwrap();
+        assert!(whole.kvs.is_empty() || !part.kvs.is_empty(), "Kubernetes stops at the last key");
         assert!(part.kvs.iter().map(|kv| kv.value.len()).sum::<usize>() <= MIB);
         whole = RangeResponse { kvs: [whole.kvs, part.kvs].concat(), ..part };
         between().await;
@@ -183,6 +184,7 @@ async fn range_stream_has_the_result_of_range_despite_later_writes() {
         RangeRequest { sort_order: sort_order::DESCEND, ..all() },
         RangeRequest { sort_target: sort_target::MOD, ..all() },
         RangeRequest { max_create_revision: 3, ..all() },
+        RangeRequest { min_mod_revision: -1, ..all() },
     ] {
         let refusal = read_stream(&client, &request, &write).await.unwrap_err();
         assert_eq!(refusal.code(), Code::Unimplemented);

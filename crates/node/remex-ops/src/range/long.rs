@@ -119,6 +119,11 @@ impl LongRange {
         history::resolve(&self.call, &self.list.range, moment, Consistency::Stale).await.is_ok()
     }
 
+    /// Returns whether [`LongRange::next`] has returned all keys.
+    pub fn is_finished(&self) -> bool {
+        self.keys_left == 0
+    }
+
     /// Returns the next keys, or no keys after the last ones. Together they have exactly the measured size.
     ///
     /// # Errors

@@ -1,13 +1,15 @@
 //! The RPC `RangeStream`: the keys of one revision in several messages. Only the last one has the header, `more` and `count`.
+//!
+//! The last message must also have the last keys. Kubernetes stops reading once it has a full page, and would miss the header.
 
-use remex_model::{Item, Order};
-use remex_ops::range::{self, LongRange, Query, Selection};
+use remex_model::Item;
+use remex_ops::range::{self, LongRange, Selection};
 
 use super::range::{Read, response};
 use super::range_response::item_bytes;
 use crate::context::Context;
 use crate::convert::signed;
-use crate::proto::{RangeResponse, RangeStreamResponse};
+use crate::proto::{RangeRequest, RangeResponse, RangeStreamResponse, sort_order, sort_target};
 use crate::status::{Code, Status};
 use crate::stream::{Requests, Responses};
 
@@ -19,8 +21,9 @@ pub(crate) async fn range_stream(
     requests: Requests,
     responses: &Responses,
 ) -> Result<(), Status> {
-    let read = Read::new(context, &requests.first().await?).await?;
-    check_options(&read.query)?;
+    let request = requests.first().await?;
+    let read = Read::new(context, &request).await?;
+    check_options(&request)?;
     match send_whole(context, &read, responses).await {
         Err(status) if status.needed_bytes().is_some() => {
             send_parts(context, &read, responses).await
@@ -29,13 +32,18 @@ pub(crate) async fn range_stream(
     }
 }
 
-fn check_options(query: &Query) -> Result<(), Status> {
-    let all = Query::default();
-    let unsupported = if !query.is_in_key_order() || query.order != Order::Ascending {
+fn check_options(request: &RangeRequest) -> Result<(), Status> {
+    let filters = [
+        request.min_mod_revision,
+        request.max_mod_revision,
+        request.min_create_revision,
+        request.max_create_revision,
+    ];
+    let is_in_key_order =
+        request.sort_target == sort_target::KEY && request.sort_order != sort_order::DESCEND;
+    let unsupported = if !is_in_key_order {
         "custom sort orders"
-    } else if query.mod_revisions != all.mod_revisions
-        || query.create_revisions != all.create_revisions
-    {
+    } else if filters.iter().any(|bound| *bound != 0) {
         "revision filters"
     } else {
         return Ok(());
@@ -75,17 +83,18 @@ async fn send_parts(
     read.check_compaction()?;
     loop {
         // The keys are read only once they can be sent, so a slow client holds none of them.
-        let (memory, mut part) =
-            (responses.prepare(extent.part_bytes_max()).await, Selection::default());
-        part.items = range.next().await?;
-        if part.items.is_empty() {
-            let (header, more, count) =
-                (context.header(extent.newest), extent.more, signed(extent.count));
-            responses
-                .push(&message(RangeResponse { header, kvs: Vec::new(), more, count }), memory);
+        let memory = responses.prepare(extent.part_bytes_max()).await;
+        let mut selection = Selection::default();
+        selection.items = range.next().await?;
+        let mut part = response(selection);
+        if range.is_finished() {
+            part.header = context.header(extent.newest);
+            part.more = extent.more;
+            part.count = signed(extent.count);
+            responses.push(&message(part), memory);
             return Ok(());
         }
-        responses.push(&message(response(part)), memory);
+        responses.push(&message(part), memory);
     }
 }
 

@@ -144,7 +144,7 @@ struct Branch<'a> {
 }
 
 impl<'a> Branch<'a> {
-    /// Begins with the branch's own deletes. As in etcd, its inner transactions come next, and its own puts last.
+    /// Begins with the branch's own deletes. Its inner transactions come next, and its own puts last.
     fn open(operations: &'a [Operation]) -> Self {
         let deletes = own_writes(operations).filter(|it| matches!(it.action, Action::Delete));
         Self { operations, puts: BTreeSet::new(), deletes: deletes.map(|it| it.keys).collect() }
@@ -152,8 +152,14 @@ impl<'a> Branch<'a> {
 
     /// Adds an inner transaction. Its two branches may write the same key, because only one of them is applied.
     fn add_inner(&mut self, then: Self, otherwise: Self) -> Result<(), Error> {
+        let deletes: Vec<_> = then.deletes.into_iter().chain(otherwise.deletes).collect();
+        // etcd overlooks a delete after the put of an earlier inner transaction. Remex keeps one change of a key for each
+        // revision, so watches would miss the put.
+        if let Some(key) = self.puts.iter().find(|key| is_deleted(key, &deletes)) {
+            return Err(written_twice(key));
+        }
         then.puts.union(&otherwise.puts).try_for_each(|key| self.put(key))?;
-        self.deletes.extend(then.deletes.into_iter().chain(otherwise.deletes));
+        self.deletes.extend(deletes);
         Ok(())
     }
 
@@ -165,14 +171,21 @@ impl<'a> Branch<'a> {
     }
 
     fn put(&mut self, key: &'a Bytes) -> Result<(), Error> {
-        if self.deletes.iter().any(|keys| keys.contain(key)) || !self.puts.insert(key) {
-            let key = String::from_utf8_lossy(key);
-            let detail = format!("the transaction writes the key `{key}` more than once");
-            return Err(Error::new(ErrorCode::BadRequest, detail)
-                .hint("write each key at most once in a transaction"));
+        if is_deleted(key, &self.deletes) || !self.puts.insert(key) {
+            return Err(written_twice(key));
         }
         Ok(())
     }
+}
+
+fn is_deleted(key: &[u8], deletes: &[Keys<'_>]) -> bool {
+    deletes.iter().any(|keys| keys.contain(key))
+}
+
+fn written_twice(key: &[u8]) -> Error {
+    let key = String::from_utf8_lossy(key);
+    let detail = format!("the transaction writes the key `{key}` more than once");
+    Error::new(ErrorCode::BadRequest, detail).hint("write each key at most once in a transaction")
 }
 
 fn own_writes(operations: &[Operation]) -> impl Iterator<Item = Touch<'_>> {
@@ -244,6 +257,11 @@ mod tests {
             check(vec![inner(vec![put("a")], vec![]), inner(vec![put("a")], vec![])]),
             refused
         );
+        let mut steps = vec![inner(vec![put("ab")], vec![]), inner(vec![], vec![delete("a")])];
+        assert_eq!(check(steps.clone()), refused);
+        steps.reverse();
+        assert_eq!(check(steps), refused);
+        assert_eq!(check(vec![inner(vec![put("a")], vec![delete("a")])]), Ok(()));
     }
 
     #[test]

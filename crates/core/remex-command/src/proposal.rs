@@ -3,7 +3,10 @@
 use std::collections::BTreeSet;
 
 use crate::auth::LeaseUse;
-use crate::{Applied, Caller, ClusterVersion, Message, Op, Origin, RequestKey, Revision, Touch};
+use crate::{
+    Applied, Caller, ClusterVersion, Comparison, Field, KeyRange, Message, Op, Operation, Origin,
+    Relation, RequestKey, Revision, Touch, Transaction, Visit, Walk, Write,
+};
 
 /// One command in the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,11 +56,35 @@ impl Proposal {
         self.op.footprint().filter_map(Touch::lease_use).chain(session).collect()
     }
 
+    /// Returns whether each key that the proposal puts with a lease must have that lease already, so that the lease gets no
+    /// further key.
+    pub fn only_keeps_lease(&self, lease: u64) -> bool {
+        let Op::Transaction(transaction) = &self.op else { return false };
+        let is_attaching = |touch: &Touch<'_>| touch.lease_use() == Some((lease, LeaseUse::Attach));
+        let is_keeping =
+            |visit: &Visit<'_>| matches!(visit, Visit::Begin(inner) if keeps_lease(inner, lease));
+        let puts = self.op.footprint().filter(is_attaching).count();
+        puts > 0 && puts == Walk::new(transaction).filter(is_keeping).count()
+    }
+
     /// Returns the lease of the session to which the request belongs.
     pub(crate) fn session(&self) -> Option<u64> {
         let Some(RequestKey::Session(request)) = self.request_key else { return None };
         Some(request.lease)
     }
+}
+
+/// Returns whether a transaction says: "If this key has the lease, put it with the lease."
+fn keeps_lease(transaction: &Transaction, lease: u64) -> bool {
+    let [Operation::Write(write)] = &transaction.then[..] else { return false };
+    let (Write::Put { key, lease: put_lease, .. } | Write::SetLease { key, lease: put_lease }) =
+        write
+    else {
+        return false;
+    };
+    let range = KeyRange::single(key);
+    let has_lease = Comparison { range, relation: Relation::Equal, field: Field::Lease(lease) };
+    *put_lease == lease && transaction.comparisons.contains(&has_lease)
 }
 
 impl From<Op> for Proposal {

@@ -60,6 +60,12 @@ impl User {
 }
 
 impl Rules {
+    /// Returns whether the user with this [id](User::id) still exists.
+    #[doc(hidden)]
+    pub fn has_user_id(&self, id: u64) -> bool {
+        self.users.values().any(|user| user.id == id)
+    }
+
     /// Returns a user.
     ///
     /// # Errors

@@ -17,6 +17,7 @@
 //! | 8 | values above 1.5 MiB, and the settings that allow them |
 //! | 9 | the message of a change |
 //! | 9 | the settings `value-format`, `value-schema` and `preferred-leaders` |
+//! | 10 | any user may write a key and leave it on its lease; the leases of a removed user have no owner |
 //!
 //! Two nodes use the newest version that both support. The version of a cluster is part of its
 //! [`Membership`](crate::Membership). The first command that needs a newer version raises it, but only if
@@ -83,6 +84,10 @@ impl ClusterVersion {
     /// The first version that stores a [`Message`](crate::Message) with a revision.
     pub const MESSAGES: Self = Self(9);
 
+    /// The first version in which a user may leave a key on the lease of another one, and use the leases of a removed one.
+    #[doc(hidden)]
+    pub const SHARED_LEASES: Self = Self(10);
+
     /// Returns the first release of Remex that supports this version. Members cannot return to an earlier one.
     pub fn first_release(self) -> &'static str {
         match self.0 {
@@ -91,7 +96,8 @@ impl ClusterVersion {
             4..=6 => "0.3",
             7 => "0.4",
             8 => "0.5",
-            9.. => "0.6",
+            9 => "0.6",
+            10.. => "0.7",
         }
     }
 
@@ -125,7 +131,7 @@ impl SupportedVersions {
     /// The versions of the peer protocol that this program supports. A new setting raises the newest one.
     pub const OWN: Self = Self {
         oldest: ClusterVersion::FIRST,
-        newest: ClusterVersion::MESSAGES.or_newer(definitions::NEWEST_VERSION),
+        newest: ClusterVersion::SHARED_LEASES.or_newer(definitions::NEWEST_VERSION),
     };
 
     /// The versions of a program that does not send its supported versions.

@@ -14,16 +14,30 @@ use crate::state::State;
 use crate::tables::Tables;
 use crate::tables::lease::Lease;
 
+/// The cluster versions that allow more uses of leases than the versions before them.
+const LEASE_VERSIONS: [ClusterVersion; 2] =
+    [ClusterVersion::SHARED_RENEWALS, ClusterVersion::SHARED_LEASES];
+
 impl<E: Engine> State<E> {
-    /// Returns whether the rules allow a proposal once the cluster has [`ClusterVersion::SHARED_RENEWALS`].
+    /// Returns the lowest cluster version above `tried` in which the rules allow a proposal. It is at least the current one.
     ///
     /// # Errors
     /// Returns an error if the engine fails.
-    pub fn allows_shared_renewal(&self, proposal: &Proposal) -> Result<bool, Fatal> {
-        match decide(proposal, true, &self.tables, &self.layers) {
-            Ok(_) => Ok(true),
-            Err(stop) => stop.into_declined().map(|_| false),
+    pub fn find_allowing_version(
+        &self,
+        proposal: &Proposal,
+        tried: ClusterVersion,
+    ) -> Result<Option<ClusterVersion>, Fatal> {
+        let current = self.tables.meta.membership.version();
+        // The current version counts too, because another request may just have raised it.
+        let candidates = [current].into_iter().chain(LEASE_VERSIONS);
+        for version in candidates.filter(|version| *version > tried && *version >= current) {
+            match decide(proposal, version, &self.tables, &self.layers) {
+                Ok(_) => return Ok(Some(version)),
+                Err(stop) => drop(stop.into_declined()?),
+            }
         }
+        Ok(None)
     }
 }
 
@@ -33,14 +47,12 @@ pub(super) fn authorize(
     tables: &Tables,
     layers: &Layers<impl Engine>,
 ) -> Result<Identity, Stop> {
-    let shares_renewals = tables.meta.membership.version() >= ClusterVersion::SHARED_RENEWALS;
-    decide(proposal, shares_renewals, tables, layers)
+    decide(proposal, tables.meta.membership.version(), tables, layers)
 }
 
-/// With `shares_renewals`, a renewal needs only the permissions for the keys of its lease.
 fn decide(
     proposal: &Proposal,
-    shares_renewals: bool,
+    version: ClusterVersion,
     tables: &Tables,
     layers: &Layers<impl Engine>,
 ) -> Result<Identity, Stop> {
@@ -54,9 +66,17 @@ fn decide(
     }
     for (lease, usage) in proposal.lease_uses() {
         let Some(Lease { owner, .. }) = tables.leases.get(lease) else { continue };
-        let is_shared = shares_renewals
-            && lease < SESSION_ID_MIN
-            && matches!(proposal.op.as_writes(), [Write::RenewLease { .. }]);
+        // A client session is never shared.
+        let is_foreign = owner != identity.user_id && lease < SESSION_ID_MIN;
+        let shares_renewal = is_foreign && version >= ClusterVersion::SHARED_RENEWALS;
+        let shares_lease = is_foreign && version >= ClusterVersion::SHARED_LEASES;
+        // Such a put does not change who can revoke the lease.
+        if shares_lease && usage == LeaseUse::Attach && proposal.only_keeps_lease(lease) {
+            continue;
+        }
+        let is_renewal = matches!(proposal.op.as_writes(), [Write::RenewLease { .. }]);
+        let is_shared =
+            (shares_renewal && is_renewal) || (shares_lease && !rules.has_user_id(owner));
         let owner = if is_shared { 0 } else { owner };
         // Only its keys show who may use a lease without an owner.
         let keys = match owner == 0 || (owner == identity.user_id && usage == LeaseUse::Control) {

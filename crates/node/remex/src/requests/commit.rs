@@ -142,6 +142,13 @@ impl RequestHandler {
                 active = Box::pin(self.enter_queue(context, write.command.len())).await?;
                 continue;
             }
+            if error.code == ErrorCode::Denied
+                && let Some(version) = find_allowing_version(&replica, write)?
+            {
+                // The next attempt raises the cluster version, which ends the way back to an earlier release.
+                write.version = version;
+                continue;
+            }
             // The rules at the position of the entry have rejected the command. If this node did not know yet that the
             // cluster has users, it has left out the sender, and the command deserves another attempt.
             let lacks_origin = !write.has_origin && context.caller != Caller::Anonymous;
@@ -222,4 +229,15 @@ impl RequestHandler {
             self.wait(context, memberships.changed(), || error).await?.ok();
         }
     }
+}
+
+/// Returns a higher cluster version that allows a denied write, because it shares more leases between users.
+fn find_allowing_version(
+    replica: &ReplicaHandle,
+    write: &PendingWrite,
+) -> Result<Option<ClusterVersion>, Error> {
+    let proposal =
+        Proposal::decode(write.command.clone()).expect("this node has applied the command");
+    let found = read(&replica.state).find_allowing_version(&proposal, write.version);
+    replica.check_running(found.map_err(Into::into))
 }

@@ -1,12 +1,12 @@
-//! The requests for leases that need more than one proposal or check: grants, renewals and revokes.
+//! The requests for leases that need more than one proposal or check: grants and revokes.
 
 use std::time::Instant;
 
 use remex_command::{Proposal, Receipt};
 use remex_model::auth::Identity;
 use remex_model::{
-    ClusterVersion, Context, Effect, Error, ErrorCode, LEASES_MAX, Origin, RefusalCause,
-    SESSION_ID_MIN, SESSIONS_MAX,
+    ClusterVersion, Context, Effect, Error, ErrorCode, LEASES_MAX, RefusalCause, SESSION_ID_MIN,
+    SESSIONS_MAX,
 };
 use remex_ops::pool::Pool;
 use remex_state::work::{self, ATOMIC_BYTES_MAX, STEP_BYTES};
@@ -48,26 +48,6 @@ impl RequestHandler {
         pool.check_share(identity, own.unwrap_or(usize::MAX), places)
             .inspect_err(|detail| self.limits.refusals.record(cause, detail))
             .map_err(|detail| Error::new(ErrorCode::Conflict, detail).hint(hint))
-    }
-
-    /// Proposes a renewal. Raises the cluster version if only that keeps the caller from renewing the lease of another user.
-    pub(crate) async fn renew_lease(
-        &self,
-        context: &Context<'_>,
-        mut proposal: Proposal,
-    ) -> Result<Receipt, Error> {
-        let denial = match self.commit(context, proposal.clone()).await {
-            Err(error) if error.code == ErrorCode::Denied => error,
-            result => return result,
-        };
-        proposal.origin = Some(Box::new(Origin::of(context)));
-        let replica = self.local_replica(context).await?;
-        let is_allowed = read(&replica.state).allows_shared_renewal(&proposal);
-        if !replica.check_running(is_allowed.map_err(Into::into))? {
-            return Err(denial);
-        }
-        self.require_version(context, ClusterVersion::SHARED_RENEWALS).await?;
-        self.commit(context, proposal).await
     }
 
     /// Proposes the revoke in `proposal` until the lease has no keys. The first step ends the lease, and the deadline
@@ -122,7 +102,8 @@ impl RequestHandler {
     ) -> Result<usize, Error> {
         let replica = self.local_replica(context).await?;
         let owner = read(&replica.state).lease_owner(lease).unwrap_or_default();
-        if !identity.is_unrestricted && ![0, identity.user_id].contains(&owner) {
+        let is_foreign = owner != identity.user_id && self.rules.get().has_user_id(owner);
+        if is_foreign && !identity.is_unrestricted {
             return Ok(0);
         }
         replica.read_in_thread(move |replica| work::of_lease(|| read(&replica.state), lease)).await

@@ -41,8 +41,6 @@ enum Path<'a> {
     QueuedDelete(&'a KeyRange),
     /// The revoke of a lease, which takes several steps if the lease has many keys.
     Revoke { lease: u64 },
-    /// The renewal of a lease, which needs a higher cluster version if the lease belongs to another user.
-    Renewal,
     /// A command that names users or roles, which may need a higher cluster version.
     Accounts,
     /// One proposal, in which the default replaces a removed setting.
@@ -82,12 +80,12 @@ impl<'a> Path<'a> {
             Write::RevokeLease { lease } if *lease < SESSION_ID_MIN => {
                 Self::Revoke { lease: *lease }
             }
-            Write::RenewLease { .. } => Self::Renewal,
             Write::Put { .. }
             | Write::SetLease { .. }
             | Write::Delete { .. }
             | Write::Transaction(_)
             | Write::GrantLease { .. }
+            | Write::RenewLease { .. }
             | Write::RevokeLease { .. }
             | Write::Set { .. }
             | Write::SetFirst { .. }
@@ -154,15 +152,9 @@ impl RequestHandler {
             Path::Revoke { lease } => {
                 Box::pin(self.revoke_lease(context, &identity, lease, proposal)).await
             }
-            // A caller without restrictions may renew any lease in every cluster version.
-            Path::Renewal if !identity.is_unrestricted => {
-                Box::pin(self.renew_lease(context, proposal)).await
-            }
             Path::Accounts => Box::pin(self.commit_for_accounts(context, proposal)).await,
             Path::Settings => Box::pin(self.change_settings(context, proposal)).await,
-            Path::Commit | Path::Renewal | Path::Forget => {
-                self.commit_marked(context, proposal, mark).await
-            }
+            Path::Commit | Path::Forget => self.commit_marked(context, proposal, mark).await,
         }
     }
 

@@ -25,11 +25,11 @@ use crate::cluster::{Cluster, bytes};
 const PASSWORD: &str = "U*U";
 const PASSWORD_HASH: &str = "$2a$05$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyOeW";
 
-fn named(name: &str) -> NameRequest {
+pub(crate) fn named(name: &str) -> NameRequest {
     NameRequest { name: name.into() }
 }
 
-fn permission(perm_type: i32, key: &str, range_end: &str) -> Permission {
+pub(crate) fn permission(perm_type: i32, key: &str, range_end: &str) -> Permission {
     Permission { perm_type, key: bytes(key), range_end: bytes(range_end) }
 }
 
@@ -48,7 +48,7 @@ async fn grant_role(client: &Client, user: &str, role: &str) -> Result<(), Statu
 }
 
 /// Adds a user with [`PASSWORD`], and a role of the same name.
-async fn add_user(client: &Client, name: &str, permissions: &[Permission]) {
+pub(crate) async fn add_user(client: &Client, name: &str, permissions: &[Permission]) {
     let hashed_password = STANDARD.encode(PASSWORD_HASH);
     let user = UserAddRequest { name: name.into(), hashed_password, ..Default::default() };
     client.call(method::USER_ADD, &user).await.unwrap();
@@ -75,7 +75,7 @@ fn with_token(client: &Client, token: &str) -> Client {
     client.with_metadata("token", token).unwrap()
 }
 
-async fn login(client: &Client, name: &str) -> Client {
+pub(crate) async fn login(client: &Client, name: &str) -> Client {
     with_token(client, &authenticate(client, name, PASSWORD).await.unwrap())
 }
 

@@ -46,6 +46,8 @@ pub struct Options {
     pub checks_new_members: bool,
     /// Whether `MemberList` shows all members to a caller without credentials. `etcdctl --cluster` of 3.5.1 sends none.
     pub has_public_members: bool,
+    /// Whether `/livez` and `/readyz` have the checks and the text of etcd, instead of those of the native API.
+    pub has_own_probes: bool,
 }
 
 impl Default for Options {
@@ -60,6 +62,7 @@ impl Default for Options {
             learners_max: 1,
             checks_new_members: true,
             has_public_members: false,
+            has_own_probes: false,
         }
     }
 }

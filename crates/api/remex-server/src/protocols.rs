@@ -9,7 +9,8 @@ use remex_model::Limits;
 use crate::class::Class;
 use crate::protocol::{Conventions, Protocol};
 
-/// The protocols of one listener. A request belongs to the first protocol that classifies it.
+/// The protocols of one listener. A request belongs to the first protocol that classifies it. Only a health check
+/// belongs to the last protocol that has it, so that an API can replace the probes of the default protocol.
 #[derive(Clone, Debug)]
 pub struct Protocols(Vec<Arc<dyn Protocol>>);
 
@@ -28,10 +29,15 @@ impl Protocols {
 
     /// Returns the position of the protocol of a request, and the class of the request.
     pub(crate) fn classify(&self, head: &Parts, limits: &Limits) -> (usize, Class) {
-        let mut protocols = self.iter().enumerate();
-        protocols
-            .find_map(|(position, protocol)| Some((position, protocol.classify(head, limits)?)))
-            .unwrap_or_else(|| (0, Class::new(Class::OTHER, limits)))
+        let classify = |(position, protocol): (usize, &dyn Protocol)| {
+            Some((position, protocol.classify(head, limits)?))
+        };
+        let mut candidates = self.iter().enumerate().filter_map(classify);
+        let Some(first) = candidates.next() else { return (0, Class::new(Class::OTHER, limits)) };
+        if !first.1.is_health_check {
+            return first;
+        }
+        candidates.filter(|(_, class)| class.is_health_check).last().unwrap_or(first)
     }
 
     /// Returns the protocol at a position from [`Self::classify`].

@@ -1,8 +1,9 @@
 //! Messages to the service manager (systemd's `Type=notify`): ready, status text, and stopping.
 //!
-//! For the service manager, a node is ready when it listens, even if its cluster has no leader yet. Nodes wait for each
-//! other, so a unit that waited for a leader could delay the boot of every machine. The text of `STATUS=` describes
-//! what the node waits for.
+//! For the service manager, a node of `remex serve` is ready when it listens, even if its cluster has no leader yet. Nodes
+//! wait for each other, so a unit that waited for a leader could delay the boot of every machine. A node of `remex as etcd`
+//! is ready only with its cluster, because the units and scripts for etcd rely on that in a rolling restart. The text of
+//! `STATUS=` describes what the node waits for.
 //!
 //! Without `NOTIFY_SOCKET`, nothing is sent. Sockets in the abstract namespace are not supported.
 
@@ -28,24 +29,28 @@ pub(crate) struct Notifier {
 }
 
 impl Notifier {
-    /// Reports to the service manager that the node listens, and starts a task that regularly sends the status of the
-    /// node.
-    pub(crate) fn ready(admin: Arc<dyn Admin>) -> Self {
+    /// Starts a task that regularly sends the status of the node, and reports it as ready once `readiness` has completed.
+    pub(crate) fn start(
+        admin: Arc<dyn Admin>,
+        readiness: impl Future<Output = ()> + Send + 'static,
+    ) -> Self {
         let mut updates = JoinSet::new();
-        if std::env::var_os("NOTIFY_SOCKET").is_some() {
+        updates.spawn(async move {
+            tokio::select! {
+                () = readiness => {}
+                () = send_updates(&*admin, String::new()) => {}
+            }
             let text = status(&*admin);
             send_ready(&text);
-            updates.spawn(send_updates(admin, text));
-        }
+            send_updates(&*admin, text).await;
+        });
         Self { updates }
     }
 
     /// Reports to the service manager that the node stops, and ends the task that sends the status.
     pub(crate) fn stopping(mut self) {
-        if !self.updates.is_empty() {
-            self.updates.abort_all();
-            send(&[NotifyState::Stopping, NotifyState::Status("stopping")]);
-        }
+        self.updates.abort_all();
+        send(&[NotifyState::Stopping, NotifyState::Status("stopping")]);
     }
 }
 
@@ -54,10 +59,14 @@ pub(super) fn send_ready(status: &str) {
     send(&[NotifyState::Ready, NotifyState::Status(&status.replace(['\n', '\r'], " "))]);
 }
 
-async fn send_updates(admin: Arc<dyn Admin>, mut sent: String) {
+/// Never returns.
+async fn send_updates(admin: &dyn Admin, mut sent: String) {
+    if std::env::var_os("NOTIFY_SOCKET").is_none() {
+        return std::future::pending().await;
+    }
     loop {
         sleep(STATUS_INTERVAL).await;
-        let text = status(&*admin);
+        let text = status(admin);
         if text != sent {
             send(&[NotifyState::Status(&text)]);
             sent = text;

@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use futures_util::future::OptionFuture;
 use remex::backup::OpenObjectStorage;
 use remex::{Config, Fatal, Node, OpenError, SecurityOptions, offline};
@@ -15,7 +16,7 @@ use remex_input::hint::NodeOption::{self, Listen};
 use remex_migrate::adopt::Adoption;
 use remex_migrate::import::{Link, NodeImporter, ProgressLog};
 use tokio::sync::oneshot;
-use tokio::task::{JoinHandle, JoinSet};
+use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use crate::addresses::{Addresses, client_url};
@@ -96,14 +97,15 @@ pub async fn serve(
         move |server: &_| remex_etcd::protocols(server, etcd, remex_migrate::export::write_on_node);
     let mut ports: Vec<Port> = listeners.into_iter().map(Port::from).collect();
     let mut http = http_config(&node, &config, resources.logs, server);
-    let mut announcing = JoinSet::new();
+    let mut readiness = None;
     let _more_peers = sockets.attach(&mut ports, &node);
     if let Some(settings) = &server.etcd {
         http.tls = settings.server_tls(&security);
-        announcing.spawn(super::etcd::log_ready(node.admin(), config.client_url.clone()));
+        readiness = Some(super::etcd::wait_until_ready(&node, config.client_url.clone()));
+        settings.create_member_folder(&config.data_dir);
     }
     let mut http = tokio::spawn(remex_http::serve_with(ports, http, etcd, drain));
-    let notifier = Notifier::ready(node.admin());
+    let notifier = Notifier::start(node.admin(), OptionFuture::from(readiness).map(drop));
     let serving = Serving { node: &node, config: &config, addresses: &addresses, was_member };
     let ended = tokio::select! {
         () = process.while_serving(serving) => Ok(()),
@@ -113,7 +115,6 @@ pub async fn serve(
     };
     tracing::info!(target: LOG_TARGET, "stopping the node");
     node.announce_stop();
-    announcing.abort_all();
     notifier.stopping();
     drop(begin_drain);
     stop_in_time(node, http, process, ended).await

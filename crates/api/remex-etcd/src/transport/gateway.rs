@@ -11,7 +11,7 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use http::header::{ALLOW, CONTENT_TYPE};
 use http::request::Parts;
-use http::{HeaderMap, Method, StatusCode, Uri};
+use http::{HeaderMap, Method, StatusCode};
 use http_body::Frame;
 use remex_model::{Error, Limits};
 use remex_ops::Call;
@@ -24,12 +24,9 @@ use super::{class, grpc, unary};
 use crate::api::{Api, CLUSTER_VERSION, VERSION};
 use crate::context::Context;
 use crate::frame::Encoding;
-use crate::services::health;
 use crate::status::Status;
 
-const HEALTH_PATH: &str = "/health";
-
-/// The protocol of the paths under `/v3/`, and of `/health`.
+/// The protocol of the paths under `/v3/`.
 #[derive(Debug)]
 pub(super) struct Gateway {
     api: Arc<Api>,
@@ -54,11 +51,6 @@ impl Protocol for Gateway {
     }
 
     fn classify(&self, head: &Parts, limits: &Limits) -> Option<Class> {
-        if head.uri.path() == HEALTH_PATH {
-            let mut class = class(None, limits);
-            (class.label, class.is_health_check) = ("health", true);
-            return Some(class);
-        }
         rpc_path(head.uri.path()).map(|path| class(self.rpcs.get(path).copied(), limits))
     }
 
@@ -76,17 +68,13 @@ impl Protocol for Gateway {
 
     fn fast_path(&self, head: Parts, body: RequestBody, call: Call) -> Handler {
         let context = Context::new(Arc::clone(&self.api), call, body.connection(), Encoding::Json);
-        let Some(path) = rpc_path(head.uri.path()) else {
-            return match head.method {
-                Method::GET | Method::HEAD => Box::pin(health(context, head.uri)),
-                _ => other_method("GET"),
-            };
-        };
-        let Some(&rpc) = self.rpcs.get(path) else {
+        let Some(&rpc) = rpc_path(head.uri.path()).and_then(|path| self.rpcs.get(path)) else {
             return Box::pin(ready((StatusCode::NOT_FOUND, "Not Found\n").into_response()));
         };
         if head.method != Method::POST {
-            return other_method("POST");
+            let refusal =
+                (StatusCode::METHOD_NOT_ALLOWED, [(ALLOW, "POST")], "Method Not Allowed\n");
+            return Box::pin(ready(refusal.into_response()));
         }
         let context = context.counted(self.api.rpc_metrics.start(rpc.position()));
         let needs_leader =
@@ -135,25 +123,8 @@ impl Conventions for Gateway {
     }
 }
 
-async fn health(context: Context, uri: Uri) -> Response {
-    let parameters: Vec<&str> = uri.query().unwrap_or_default().split('&').collect();
-    let excluded: Vec<&str> =
-        parameters.iter().filter_map(|it| it.strip_prefix("exclude=")).collect();
-    let problem =
-        health::problem(&context, parameters.contains(&"serializable=true"), &excluded).await;
-    let status = if problem.is_some() { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::OK };
-    let body =
-        json!({ "health": problem.is_none().to_string(), "reason": problem.unwrap_or_default() });
-    json_response(status, body.to_string())
-}
-
 fn json_response(status: StatusCode, body: impl Into<Body>) -> Response {
     (status, [(CONTENT_TYPE, "application/json")], body.into()).into_response()
-}
-
-fn other_method(allowed: &'static str) -> Handler {
-    let response = (StatusCode::METHOD_NOT_ALLOWED, [(ALLOW, allowed)], "Method Not Allowed\n");
-    Box::pin(ready(response.into_response()))
 }
 
 fn failure(status: &Status) -> Response {

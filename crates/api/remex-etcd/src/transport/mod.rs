@@ -2,6 +2,7 @@
 //!
 //! - `grpc`, `gateway`: find the RPC and the credentials of a request, and write responses and errors.
 //! - `grpc_response`: the head and the status of a gRPC response.
+//! - `probes`: `/health`, `/livez` and `/readyz`.
 //! - `in_process`: calls without a connection.
 //! - `table`: the function and the properties of each RPC.
 //! - `unary`, `streaming`: run a function with bounded memory.
@@ -18,6 +19,7 @@ mod grpc_response;
 mod in_process;
 mod metrics;
 mod parts;
+mod probes;
 mod size;
 mod streaming;
 mod table;
@@ -53,7 +55,10 @@ pub fn protocols(
     if api.options.quota_bytes.is_some() {
         tokio::spawn(space::watch_quota(Arc::downgrade(&api)));
     }
-    vec![Arc::new(grpc::Grpc::new(Arc::clone(&api))), Arc::new(gateway::Gateway::new(api))]
+    let grpc = Arc::new(grpc::Grpc::new(Arc::clone(&api)));
+    let gateway = Arc::new(gateway::Gateway::new(Arc::clone(&api)));
+    let probes = Arc::new(probes::Probes { api, gateway: Arc::clone(&gateway) });
+    vec![grpc, gateway, probes]
 }
 
 /// Runs until the node has its data and its first leader, or stops.

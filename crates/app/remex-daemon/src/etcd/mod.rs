@@ -7,16 +7,19 @@ pub(super) mod sockets;
 mod unix_socket;
 
 use std::fmt;
+use std::fs::DirBuilder;
+use std::io::ErrorKind;
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use remex::{ClientPort, Config, SecurityOptions, SpaceOptions};
+use remex::{ClientPort, Config, Node, SecurityOptions, SpaceOptions};
 use remex_http::{ServerTls, TlsClients};
 use remex_input::lookup;
 use remex_input::shell::quoted;
-use remex_model::Admin;
+use remex_model::{Context, Get, ReadOptions};
 use remex_tls::{Files, ForeignRules, NodeTls};
 use tokio::time::sleep;
 
@@ -28,6 +31,9 @@ const LOG_TARGET: &str = "remex::server::etcd";
 
 /// Pause between two checks whether the node is ready, and after a connection could not be accepted.
 const PAUSE: Duration = Duration::from_millis(50);
+
+/// Time limit of each read that checks whether the node is ready.
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The settings that only `remex as etcd` has.
 #[derive(Debug, Default)]
@@ -185,6 +191,19 @@ impl EtcdSettings {
         Some(ServerTls { certificates: Arc::clone(security.client_port.tls()?), clients })
     }
 
+    /// Gives the directory of `--data-dir` the folder `member`, without which kubeadm does not roll a failed upgrade back.
+    pub(super) fn create_member_folder(&self, own_dir: &Path) {
+        let data_dir = if self.is_adopted { own_dir.parent().unwrap_or(own_dir) } else { own_dir };
+        // The folder stays empty, so that `mv` can replace it with the `member` of a restore.
+        let folder = data_dir.join("member");
+        if let Err(error) = DirBuilder::new().mode(0o700).create(&folder)
+            && error.kind() != ErrorKind::AlreadyExists
+        {
+            let path = folder.display();
+            tracing::warn!(target: LOG_TARGET, %path, %error, "cannot create the folder that kubeadm needs to roll back an upgrade");
+        }
+    }
+
     /// Lists the addresses of the URLs in the options of the node.
     pub(super) fn list_addresses(&self, config: &Config, security: &mut SecurityOptions) {
         let peers = self.peers.iter().filter(|_| config.security.peer_secret.is_none());
@@ -197,12 +216,22 @@ impl EtcdSettings {
     }
 }
 
-/// Logs the text for which scripts wait after they have started etcd.
-pub(super) async fn log_ready(admin: Arc<dyn Admin>, url: String) {
-    while !admin.readiness().iter().all(|check| check.ok) {
-        sleep(PAUSE).await;
+/// Waits until the node has caught up with a quorum, and logs the text for which scripts wait after they have started etcd.
+pub(super) fn wait_until_ready(node: &Node, url: String) -> impl Future<Output = ()> + use<> {
+    let admin = node.admin();
+    let service = node.service();
+    let is_caught_up = async move || {
+        let context = Context::of_node(Instant::now() + READ_TIMEOUT);
+        let get = Get { key: "health".into(), options: ReadOptions::default() };
+        service.get(&context, get).await.is_ok()
+    };
+    async move {
+        // Without a leader, the read would only count as a failed request.
+        while admin.leader().is_none() || !is_caught_up().await {
+            sleep(PAUSE).await;
+        }
+        tracing::info!(target: LOG_TARGET, %url, "ready to serve client requests");
     }
-    tracing::info!(target: LOG_TARGET, %url, "ready to serve client requests");
 }
 
 /// Logs the text from which Bitnami's image concludes that it must add this member again.

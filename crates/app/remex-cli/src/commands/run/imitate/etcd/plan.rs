@@ -259,6 +259,7 @@ fn api(given: &Given) -> Result<remex_etcd::Options, String> {
     }
     api.checks_new_members = given.get("strict-reconfig-check") != Some("false");
     api.has_public_members = true;
+    api.has_own_probes = true;
     Ok(api)
 }
 
@@ -334,6 +335,7 @@ mod tests {
         assert_eq!(etcd.name.as_deref(), Some("default"));
         let mut api = remex_etcd::Options::default();
         api.has_public_members = true;
+        api.has_own_probes = true;
         assert_eq!((etcd.api, plan.remarks), (api, Vec::new()));
     }
 

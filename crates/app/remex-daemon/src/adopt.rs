@@ -17,7 +17,7 @@ const LOG_TARGET: &str = "remex::server::adopt";
 /// Creates the data directory of the node if necessary. Returns a lock that keeps etcd from opening its database.
 pub(super) async fn run(adoption: &Adoption, server: &Server) -> Result<Option<File>, Failure> {
     let etcd = server.etcd.as_ref().expect("only `remex as etcd` adopts");
-    let start = adoption.begin(etcd.accepts_account_loss).await?;
+    let start = adoption.begin().await?;
     if let Some(swap) = start.swap {
         let mut config = adoption.first_config(&server.node);
         config.name = config.name.or_else(|| swap.stored_name());
@@ -53,8 +53,8 @@ async fn open_ports(
     Ok(PeerPorts { config, sockets })
 }
 
-/// Logs a line, and shows it as the status of the systemd service. That also ends the start of the service, which
-/// would otherwise last until the other members are swapped.
+/// Logs a line, and shows it as the status of the systemd service. That also ends the start of the service, although the
+/// member has no cluster yet: a script that swaps one machine after the other would otherwise never reach the second one.
 fn announce(text: &str) {
     tracing::info!(target: LOG_TARGET, "{text}");
     notify::send_ready(text);

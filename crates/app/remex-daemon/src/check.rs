@@ -191,10 +191,8 @@ fn describe_data(
             // Converted data would only take space if the node cannot start.
             let kind = if findings.problems.is_empty() { wanted } else { Rehearsal::Check };
             let listeners: Vec<_> = etcd.peers.iter().map(|url| url.address).collect();
-            let accepts_loss = etcd.accepts_account_loss;
-            let mut lines = supervise(&|progress| {
-                Ok(adoption.rehearse(node, &listeners, accepts_loss, kind, progress)?)
-            })?;
+            let mut lines =
+                supervise(&|progress| Ok(adoption.rehearse(node, &listeners, kind, progress)?))?;
             // etcd may get its CA from a variable that this command lacks. All clients would still work, so the operator would not notice.
             if etcd.client_tls.as_ref().is_none_or(|tls| tls.trusted.is_none()) {
                 lines.push(NO_CLIENT_CA.to_owned());

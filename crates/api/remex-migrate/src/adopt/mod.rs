@@ -20,6 +20,7 @@
 //! | `compare` | reads the result of a rehearsal back |
 //! | `peer_hashes`, `peer_http` | compare the running members of etcd in a rehearsal |
 //! | `listeners` | whether the peer ports of the options are those of etcd |
+//! | `logins` | whether clients depend on a JWT, which Remex does not accept |
 //! | `outdated` | makes sure that neither store serves data that the other one has superseded |
 //!
 //! Invariant: the content of `member/` never changes, so the operator can go back to etcd.
@@ -28,6 +29,7 @@ mod agreement;
 mod compare;
 mod convert;
 mod listeners;
+mod logins;
 mod majority;
 mod mount;
 mod outdated;
@@ -54,6 +56,7 @@ use remex_input::lookup::{self, Inaccessible, Need};
 use remex_input::shell;
 use remex_model::{Member, MemberRole};
 
+pub use self::logins::{Jwt, Logins};
 pub use self::progress::Progress;
 pub use self::rehearse::Rehearsal;
 pub use self::swap::{PeerPorts, Swap};
@@ -87,6 +90,10 @@ pub struct Adoption {
     pub is_complete: bool,
     /// Whether the node continues without the other members of etcd.
     pub is_forced: bool,
+    /// Whether the node continues without the accounts that it cannot keep.
+    pub accepts_account_loss: bool,
+    /// How clients log in to etcd.
+    pub logins: Logins,
 }
 
 /// The result of [`Adoption::begin`].
@@ -123,8 +130,14 @@ impl Adoption {
         let wal_dir = wal_dir.map_or_else(|| data_dir.join(LOG), Path::to_owned);
         let contents = Contents::of(data_dir)?;
         let is_complete = contents == Contents::Adopted;
-        let adoption =
-            Self { data_dir: data_dir.to_owned(), wal_dir, is_complete, is_forced: false };
+        let adoption = Self {
+            data_dir: data_dir.to_owned(),
+            wal_dir,
+            is_complete,
+            is_forced: false,
+            accepts_account_loss: false,
+            logins: Logins::default(),
+        };
         // The disk with the database may not be mounted, and a usual start would then serve an empty store.
         if contents == Contents::Nothing && !adoption.list_log_files()?.is_empty() {
             let cause = format!(
@@ -150,7 +163,7 @@ impl Adoption {
     }
 
     /// Begins a start of the node. The caller runs the swap, if there is one, and then calls [`Adoption::finish`].
-    pub async fn begin(&self, accepts_account_loss: bool) -> Result<Start<'_>, Failure> {
+    pub async fn begin(&self) -> Result<Start<'_>, Failure> {
         self.check_readable(&self.data_dir.join(DATABASE))?;
         // The lock comes before any read, because the other members rely on what this node reports about its data.
         let lock = self.lock().map_err(|error| match error {
@@ -170,7 +183,7 @@ impl Adoption {
         let found = reading.await.map_err(failed)??;
         // If Remex has adopted the same files before, they lack its writes.
         self.check_current(&found.origin)?;
-        let swap = Swap::new(self, found, accepts_account_loss)?;
+        let swap = Swap::new(self, found)?;
         Ok(Start { lock, swap: Some(swap) })
     }
 

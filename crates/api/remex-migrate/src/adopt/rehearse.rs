@@ -68,7 +68,6 @@ struct Run<'a> {
     /// The settings with the unfinished data directory.
     node: Config,
     listeners: &'a [SocketAddr],
-    accepts_account_loss: bool,
     progress: Progress,
 }
 
@@ -78,7 +77,6 @@ impl Adoption {
         &self,
         node: &Config,
         listeners: &[SocketAddr],
-        accepts_account_loss: bool,
         kind: Rehearsal,
         progress: Progress,
     ) -> Result<Vec<String>, Failure> {
@@ -93,7 +91,7 @@ impl Adoption {
         self.check_vacant()?;
         self.check_volume()?;
         let node = self.first_config(node);
-        let run = Run { adoption: self, node, listeners, accepts_account_loss, progress };
+        let run = Run { adoption: self, node, listeners, progress };
         match kind {
             Rehearsal::Check => run.check(),
             Rehearsal::Prepare => run.prepare(),
@@ -248,7 +246,7 @@ impl Run<'_> {
         if etcd.has_skipped_entry {
             lines.push(SKIPPED_ENTRY.to_owned());
         }
-        lines.extend(adoption.check_accounts(&etcd, self.accepts_account_loss)?);
+        lines.extend(adoption.check_accounts(&etcd)?);
         adoption.check_state(&etcd, &self.node)?;
         lines.extend(self.check_certificate(&origin)?);
         lines.extend(self.compare_members(&origin, is_running)?);

@@ -82,11 +82,7 @@ pub struct Swap<'a> {
 }
 
 impl<'a> Swap<'a> {
-    pub(super) fn new(
-        adoption: &'a Adoption,
-        found: Found,
-        accepts_account_loss: bool,
-    ) -> Result<Self, Failure> {
+    pub(super) fn new(adoption: &'a Adoption, found: Found) -> Result<Self, Failure> {
         let Found { origin, state, summary, losses, .. } = found;
         let state = match state {
             Err(failure) if origin.members.len() == 1 => return Err(failure),
@@ -100,7 +96,7 @@ impl<'a> Swap<'a> {
         }
         // Every member checks the accounts, so that the first swapped one refuses while the others still have a quorum in etcd.
         if let Ok(data) = &state {
-            for loss in adoption.check_accounts(data, accepts_account_loss)? {
+            for loss in adoption.check_accounts(data)? {
                 tracing::warn!(target: LOG_TARGET, "{loss}");
             }
         }

@@ -17,15 +17,17 @@ use crate::import::{Error, EtcdSnapshot, KeptAccounts};
 use crate::lost_accounts;
 
 impl Adoption {
-    /// Fails if Remex cannot keep a user, a role or a permission, unless the operator accepts that. Returns one sentence for
+    /// Fails if Remex cannot keep a user, a role, a permission or a way to log in, unless the operator accepts that. Returns one sentence for
     /// each accepted loss.
-    pub(super) fn check_accounts(
-        &self,
-        etcd: &EtcdSnapshot,
-        accepts_loss: bool,
-    ) -> Result<Vec<String>, Failure> {
-        let losses = KeptAccounts::of(etcd).losses;
-        lost_accounts::check(&losses, accepts_loss).map_err(|failure| self.refuse(failure))?;
+    pub(super) fn check_accounts(&self, etcd: &EtcdSnapshot) -> Result<Vec<String>, Failure> {
+        let kept = KeptAccounts::of(etcd);
+        let mut losses = Vec::new();
+        if etcd.needs_authentication() {
+            losses.extend(self.logins.find_loss(&kept));
+        }
+        losses.extend(kept.losses);
+        lost_accounts::check(&losses, self.accepts_account_loss)
+            .map_err(|failure| self.refuse(failure))?;
         Ok(losses)
     }
 
@@ -55,9 +57,9 @@ impl Adoption {
         etcd: &EtcdSnapshot,
         node: &Config,
     ) -> Result<SmallTables, Failure> {
-        let rules = KeptAccounts::rules_of(etcd).map_err(|error| {
-            let cause = format!("Remex cannot enable its users: {}", error.detail);
-            self.refuse(cause).remedy("correct the user root in etcd")
+        let rules = KeptAccounts::rules_of(etcd).ok_or_else(|| {
+            self.refuse("users are enabled, but none has the role root")
+                .remedy("correct the user root in etcd")
         })?;
         // Each lease gets its full time to live again, as after a restart of etcd. `compacted` is the revision at which clients
         // have compacted etcd's history.

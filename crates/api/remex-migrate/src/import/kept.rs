@@ -19,7 +19,7 @@ const SHOWN_BYTES_MAX: usize = 100;
 /// The users, roles and permissions of etcd that a new cluster can keep.
 #[derive(Debug, Default)]
 pub struct KeptAccounts {
-    pub(super) rules: Rules,
+    pub(crate) rules: Rules,
     /// One sentence for each part that it cannot keep.
     pub losses: Vec<String>,
 }
@@ -30,16 +30,18 @@ impl KeptAccounts {
         Self::convert(&snapshot.accounts)
     }
 
-    /// Returns the rules for the accounts of a snapshot, enabled as in etcd.
-    ///
-    /// # Errors
-    /// Fails if they are enabled, but no user has the role root.
-    pub fn rules_of(snapshot: &EtcdSnapshot) -> Result<Rules, remex_model::Error> {
+    /// Returns the rules for the accounts of a snapshot, enabled as in etcd. `None` if they are enabled, but no user has the
+    /// role root.
+    pub(crate) fn rules_of(snapshot: &EtcdSnapshot) -> Option<Rules> {
         let mut rules = Self::of(snapshot).rules;
         if snapshot.accounts.is_enabled {
-            rules.change(&RuleChange::SetEnabled(true), 0, SupportedVersions::OWN.newest)?;
+            rules.users.values().find(|user| user.is_root())?;
+            // `RuleChange::SetEnabled` demands a password or a token of root, but in etcd a certificate is enough.
+            rules.is_enabled = true;
+            // The members compare their rules, and those of earlier releases count this as a change.
+            rules.revision += 1;
         }
-        Ok(rules)
+        Some(rules)
     }
 
     /// Returns the cluster version that an import with these accounts needs.

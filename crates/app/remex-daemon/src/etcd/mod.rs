@@ -42,8 +42,6 @@ pub struct EtcdSettings {
     pub api: remex_etcd::Options,
     /// Whether the node continues with the data of a member of etcd.
     pub is_adopted: bool,
-    /// Whether an adoption continues without the accounts that it cannot keep.
-    pub accepts_account_loss: bool,
     /// Whether `--adopt` has found nothing. A new cluster may share its options with adopted ones, so this is no error.
     pub misses_data: bool,
     /// Whether the start removes all other members.

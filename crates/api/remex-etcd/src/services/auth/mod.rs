@@ -26,11 +26,10 @@ use crate::proto::{
 };
 use crate::status::{Code, Status};
 
-/// Time to live of the token that stands for the certificate of root while users are being enabled.
+/// Time to live of the token that stands for the certificate of root during a change of the rules.
 const CERTIFICATE_TOKEN_TTL_MS: u64 = 60_000;
 
 pub(crate) async fn enable(context: &Context, _request: Empty) -> Result<HeaderResponse, Status> {
-    let token = users(context)?.new_token()?;
     change(context, |rules| {
         if rules.is_enabled {
             return Ok(Vec::new());
@@ -39,11 +38,7 @@ pub(crate) async fn enable(context: &Context, _request: Empty) -> Result<HeaderR
         if !root.is_root() {
             return Err(Status::ROOT_ROLE_MISSING);
         }
-        // The rules demand a password or a token of root, but in etcd a certificate is enough. No client gets this token.
-        let hash = TokenHash::of(token.0.as_bytes());
-        let stand_in = RuleChange::AddRootToken { hash, ttl_ms: CERTIFICATE_TOKEN_TTL_MS };
-        let stand_in = root.password.is_none().then_some(stand_in);
-        Ok(stand_in.into_iter().chain([RuleChange::SetEnabled(true)]).collect())
+        Ok(vec![RuleChange::SetEnabled(true)])
     })
     .await
 }
@@ -132,7 +127,14 @@ async fn change(
     context: &Context,
     plan: impl Fn(&Rules) -> Result<Vec<RuleChange>, Status>,
 ) -> Result<HeaderResponse, Status> {
-    for change in plan(&*current_rules(context, Need::Root).await?)? {
+    let rules = current_rules(context, Need::Root).await?;
+    let mut changes = plan(&rules)?;
+    if changes.iter().any(|change| leaves_root_without_password(&rules, change)) {
+        // The rules demand a password or a token of root, but in etcd a certificate is enough. No client gets this token.
+        let hash = TokenHash::of(users(context)?.new_token()?.0.as_bytes());
+        changes.insert(0, RuleChange::AddRootToken { hash, ttl_ms: CERTIFICATE_TOKEN_TTL_MS });
+    }
+    for change in changes {
         if let Err(error) = remex_ops::auth::change(&context.call, change).await {
             // If another client was faster, the plan now fails with etcd's error, or has nothing left to do.
             let is_refused = matches!(error.code, ErrorCode::Conflict | ErrorCode::NotFound);
@@ -143,6 +145,25 @@ async fn change(
         }
     }
     Ok(HeaderResponse { header: context.current_header() })
+}
+
+/// Returns whether a change enables users without a password for the role root, or takes the last such password away.
+fn leaves_root_without_password(rules: &Rules, change: &RuleChange) -> bool {
+    let loser = match change {
+        RuleChange::SetEnabled(true) => None,
+        RuleChange::RemoveUser(user)
+        | RuleChange::SetPassword { user, password: None }
+        | RuleChange::SetRole { user, role: Name::ROOT, is_granted: false }
+            if rules.is_enabled =>
+        {
+            Some(user)
+        }
+        _ => return false,
+    };
+    // The token would add the user root, or give it the role.
+    let has_root = rules.users.get(&Name::ROOT).is_some_and(|user| user.is_root());
+    let mut others = rules.users.iter().filter(|(name, _)| Some(*name) != loser);
+    has_root && !others.any(|(_, user)| user.is_root() && user.password.is_some())
 }
 
 /// Returns a user. An invalid name cannot exist.

@@ -9,7 +9,7 @@ use remex_daemon::settings::{self, Flags};
 use remex_dialects::Plan;
 use remex_input::path::expand_home;
 use remex_input::time::duration;
-use remex_migrate::adopt::{self, Adoption};
+use remex_migrate::adopt::{self, Adoption, Jwt};
 use remex_model::SettingId;
 use remex_tls::Subject;
 
@@ -67,8 +67,21 @@ fn find_adoption(given: &Given, name: &str) -> Result<Option<Adoption>, Failure>
     let mut adoption = Adoption::find(&data_dir, wal_dir.as_deref(), given.is_on("adopt"))?;
     if let Some(adoption) = &mut adoption {
         adoption.is_forced = given.is_on("force-new-cluster");
+        adoption.accepts_account_loss = given.is_on("accept-account-loss");
+        adoption.logins.jwt = jwt(given);
+        adoption.logins.has_certificates = given.is_on("client-cert-auth");
     }
     Ok(adoption)
+}
+
+fn jwt(given: &Given) -> Jwt {
+    let mut parts = given.list("auth-token");
+    if parts.next() != Some("jwt") {
+        return Jwt::Refused;
+    }
+    let has_private_key =
+        parts.any(|part| part.strip_prefix("priv-key=").is_some_and(|file| !file.is_empty()));
+    if has_private_key { Jwt::Issued } else { Jwt::OnlyVerified }
 }
 
 fn of(given: &Given, name: &str, is_adopted: bool) -> Result<(Plan, EtcdSettings), String> {
@@ -77,12 +90,17 @@ fn of(given: &Given, name: &str, is_adopted: bool) -> Result<(Plan, EtcdSettings
     let data_dir = data_dir(given, name);
     directories(given, Path::new(&data_dir), is_adopted, &mut plan);
     etcd.is_adopted = is_adopted;
-    etcd.accepts_account_loss = given.is_on("accept-account-loss");
     etcd.forces_new_cluster = given.is_on("force-new-cluster");
     let is_member = etcd.is_adopted || offline::is_member(Path::new(&data_dir));
     let joins = given.get("initial-cluster-state") == Some("existing");
     etcd.misses_data = given.is_on("adopt") && !is_member && !joins;
     etcd.name = (given.get("name").is_some() || !is_member).then(|| name.to_owned());
+    if jwt(given) == Jwt::OnlyVerified {
+        plan.remarks.push(
+            "Remex refuses the JWTs that --auth-token verifies; clients need a password or a certificate"
+                .to_owned(),
+        );
+    }
     clients(given, &mut plan, &mut etcd)?;
     let listening = peers(given, &mut plan, &mut etcd)?;
     cluster::plan(given, name, &listening, is_member, &mut plan)?;

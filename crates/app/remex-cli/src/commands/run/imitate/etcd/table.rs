@@ -1,4 +1,4 @@
-//! The options of etcd 3.4 to 3.6, and what Remex does with each. The parsers, the help and the reference use this table.
+//! The options of etcd 3.4 to 3.7, and what Remex does with each. The parsers, the help and the reference use this table.
 
 use remex_dialects::GoFlagKind::{self, Int, Switch, Text, Uint};
 
@@ -36,7 +36,7 @@ const ROWS: &[Row] = &[
     row(Added, Switch, "check", "Reports what will differ from etcd and what would stop the start, and exits. Converts the data of etcd in `TMPDIR`, compares it and keeps nothing, so etcd may be running."),
     row(Added, Switch, "prepare", "Like `--check`, but keeps the converted data in the data directory, so that `--adopt` converts only later writes."),
     row(Added, Switch, "adopt", "Takes over the data of etcd in the data directory, and leaves its files untouched. Also `ETCD_ADOPT` or `REMEX_ADOPT`."),
-    row(Added, Switch, "accept-account-loss", "Lets `--adopt` and `--check` continue without the users, roles, passwords and permissions that Remex cannot keep. Also `ETCD_ACCEPT_ACCOUNT_LOSS`."),
+    row(Added, Switch, "accept-account-loss", "Lets `--adopt` and `--check` continue without the users, roles, passwords, permissions and JWTs that Remex cannot keep. Also `ETCD_ACCEPT_ACCOUNT_LOSS`."),
     row(Differs, Text, "name", "Name of the member, with at most 255 bytes. The default is `default`. A restart can change it, but not to the name of another member. Without the option, a member keeps its name."),
     row(Differs, Text, "data-dir", "The default is `NAME.etcd`. A directory with data of etcd needs `--adopt`. Files of other programs stay untouched."),
     row(Differs, Text, "wal-dir", "Separate directory for the log. Inside the data directory, it has no effect."),
@@ -60,7 +60,7 @@ const ROWS: &[Row] = &[
     row(Differs, Uint, "max-txn-ops", "Limit of a new cluster, up to the maximum of Remex. `remex settings` changes it later."),
     row(Differs, Text, "auto-compaction-mode auto-compaction-retention", "The member drops its history after this time, or beyond this number of revisions. Give all members the same values. Without them, the history is limited in age and size."),
     row(Differs, Text, "watch-progress-notify-interval experimental-watch-progress-notify-interval", "The default is `5s`, and the minimum `100ms`."),
-    row(Differs, Text, "auth-token", "`simple`, or `jwt` with its options. Only `ttl` counts, because all members accept the tokens of Remex."),
+    row(Differs, Text, "auth-token", "`simple`, or `jwt` with its options. Only `ttl` counts: clients get tokens of Remex for their passwords, and a JWT from elsewhere is refused."),
     row(Differs, Uint, "auth-token-ttl", "Seconds after which an unused token expires, or up to a quarter later. The default is 300. Tokens survive a restart."),
     row(Differs, Text, "cert-file key-file peer-cert-file peer-key-file", "Certificate and key for URLs with TLS, reloaded every second. A key of RSA needs 2048, 3072 or 4096 bits."),
     row(Same, Text, "peer-client-cert-file peer-client-key-file", "Certificate and key with which this member connects to the others. The default is `--peer-cert-file` and its key."),

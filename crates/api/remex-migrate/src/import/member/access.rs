@@ -62,16 +62,25 @@ impl<'a> Access<'a> {
         self.covers(permission_type::WRITE, key, range_end)
     }
 
-    /// Returns whether the permissions of one kind cover a whole range. Several of them can do so together.
+    /// Returns whether the permissions of one kind certainly cover a whole range. Several of them can do so together.
     fn covers(&self, kind: i32, key: &[u8], range_end: &[u8]) -> bool {
         let Self::Only(permissions) = self else { return true };
+        let has_kind =
+            |it: &&&Permission| [kind, permission_type::READWRITE].contains(&it.perm_type);
+        let mut permissions = permissions.iter().filter(has_kind);
+        if is_inverted(key, range_end) {
+            // etcd searches a tree for a permission with the start of the range. If another permission lies between the end and
+            // the start, the shape of that tree decides whether it finds the first one.
+            let ends_before =
+                |it: &Permission| find_end(&it.key, &it.range_end).is_some_and(|end| *end <= *key);
+            let is_between = |it: &&Permission| *it.key >= *range_end && ends_before(it);
+            return self.covers(kind, key, &[]) && !permissions.any(is_between);
+        }
         let end = find_end(key, range_end);
         // The permissions are ordered, so one pass moves this key through the range, until it reaches a hole.
         let mut first_uncovered = key.to_vec();
         for permission in permissions {
-            let has_kind =
-                permission.perm_type == kind || permission.perm_type == permission_type::READWRITE;
-            if !has_kind || permission.key > first_uncovered {
+            if permission.key > first_uncovered {
                 continue;
             }
             // A permission without an end covers all the rest.
@@ -85,6 +94,11 @@ impl<'a> Access<'a> {
         }
         false
     }
+}
+
+/// Returns whether a range has no keys, because its end is not after its start.
+pub(super) fn is_inverted(key: &[u8], range_end: &[u8]) -> bool {
+    find_end(key, range_end).is_some_and(|end| *end <= *key)
 }
 
 /// Returns the first key after a range, or `None` if the range has no end.

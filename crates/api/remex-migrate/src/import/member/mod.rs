@@ -71,6 +71,7 @@ pub struct EtcdMember {
     file: File,
     stored_members: StoredMembers,
     alarms: Alarms,
+    format: StorageVersion,
     is_release_3_5: bool,
     log: Log,
 }
@@ -84,6 +85,7 @@ struct Buckets {
     members: StoredMembers,
     alarms: Alarms,
     is_release_3_5: bool,
+    format: StorageVersion,
 }
 
 impl EtcdMember {
@@ -112,7 +114,7 @@ impl EtcdMember {
 
     /// `file` has the content of the database at the path `database`.
     fn read_with(file: File, database: &Path, log_dir: &Path) -> io::Result<Self> {
-        let Buckets { applied, members: stored_members, alarms, is_release_3_5 } =
+        let Buckets { applied, members: stored_members, alarms, is_release_3_5, format } =
             Buckets::read(&file).map_err(in_file(database))?;
         let log = Log::read(log_dir, applied)?;
         let found = cluster::find_members(&log, &stored_members, snapshot_folder(database))?;
@@ -132,6 +134,7 @@ impl EtcdMember {
             stored_members,
             alarms,
             is_release_3_5,
+            format,
             log,
         })
     }
@@ -156,6 +159,7 @@ impl EtcdMember {
         state.has_short_log = self.log.last.index < self.applied.get();
         let mut replay = Replay::new(&mut state, self.alarms.clone());
         replay.skips_unknown = self.skips_unknown;
+        replay.checks_whole_transactions = self.format.checks_whole_transactions();
         // Early versions of 3.5 can claim an entry whose changes they have not stored. The database does not tell
         // them from later ones.
         if self.is_release_3_5 {
@@ -175,8 +179,8 @@ impl Buckets {
     fn read(file: &File) -> io::Result<Self> {
         let mut found = Self::default();
         let database = Database::open(file, file.metadata()?.len())?;
-        let version = StorageVersion::check(&database)?;
-        found.members = StoredMembers::read(&database, version)?;
+        found.format = StorageVersion::check(&database)?;
+        found.members = StoredMembers::read(&database, found.format)?;
         database.visit("meta", &mut |entry| {
             if entry.key == b"consistent_index" {
                 let index =

@@ -22,10 +22,11 @@ use remex_etcd::proto::{
     alarm_action, alarm_type, compare_result, compare_target,
 };
 
-use super::access::{Access, Sender, find_end};
+use super::access::{Access, Sender, find_end, is_inverted};
 use super::log::Log;
 use super::request::{Action, Request};
 use crate::import::EtcdSnapshot;
+use crate::import::accounts::ROOT;
 
 /// etcd refuses a longer time to live.
 const TTL_MAX_S: i64 = 9_000_000_000;
@@ -53,13 +54,16 @@ pub(super) struct Replay<'a> {
     alarms: Alarms,
     /// Whether an entry with an unknown effect counts as refused.
     pub(super) skips_unknown: bool,
+    /// Whether the release of etcd is known to check every permission within a transaction.
+    pub(super) checks_whole_transactions: bool,
     /// The pairs of a lease id and a key with that lease. This order finds the keys of a lease without a scan.
     leased: BTreeSet<(i64, Bytes)>,
 }
 
 impl<'a> Replay<'a> {
     pub(super) fn new(state: &'a mut EtcdSnapshot, alarms: Alarms) -> Self {
-        Self { leased: state.leased_keys().collect(), state, alarms, skips_unknown: false }
+        let leased = state.leased_keys().collect();
+        Self { state, alarms, skips_unknown: false, checks_whole_transactions: false, leased }
     }
 
     /// Applies the entry `applied` again if the keys prove that it has changed nothing. etcd 3.5.0 to 3.5.2 can store the
@@ -128,7 +132,7 @@ impl<'a> Replay<'a> {
             }
             Action::Compact(compaction) => self.compact(compaction.revision),
             Action::Grant(lease) => self.grant(lease),
-            Action::Revoke(lease) => self.revoke(&sender, lease.id)?,
+            Action::Revoke(lease) => return self.revoke(&sender, lease.id),
             Action::Alarm(alarm) => self.change_alarm(alarm),
             // These change nothing that Remex adopts.
             Action::Range(_)
@@ -154,22 +158,58 @@ impl<'a> Replay<'a> {
             Some(txn) => branches(txn).any(|inner| inner.request_put.is_some()),
             None => op.request_put.is_some(),
         };
-        if has_put && self.has_alarm(alarm_type::NOSPACE) {
+        let is_full = self.has_alarm(alarm_type::NOSPACE);
+        if has_put && is_full {
             return Ok(Effect::Known);
         }
+        // Only later releases also count the puts of nested transactions.
+        let may_lack_space = is_full && has_any_put(op);
         let access = Access::of(sender, &self.state.accounts);
-        if self.permits(&access, op) {
+        if self.permits(&access, op) && !may_lack_space {
             self.execute(op)?;
             return Ok(Effect::Known);
         }
-        // Some releases of etcd check fewer permissions within a transaction, so they may have applied it.
-        if let Some(txn) = &op.request_txn
-            && self.permits(&access, &always_checked(txn))
+        // etcd may have applied a transaction that passes the checks which it always makes.
+        let mut always_checked = op.clone();
+        self.remove_uncertain_checks(&mut always_checked);
+        if self.permits(&access, &always_checked)
             && self.plan(op)?.into_iter().any(|planned| self.changes_a_key(planned))
         {
             return Ok(Effect::Unknown);
         }
         Ok(Effect::Known)
+    }
+
+    /// Removes the parts of a transaction whose permissions etcd may not have checked.
+    fn remove_uncertain_checks(&self, op: &mut RequestOp) {
+        let Some(txn) = &mut op.request_txn else { return };
+        // Only the start of an inverted range must always be permitted.
+        let keep_start = |key: &Bytes, range_end: &mut Bytes| {
+            if is_inverted(key, range_end) {
+                range_end.clear();
+            }
+        };
+        for compare in &mut txn.compare {
+            keep_start(&compare.key, &mut compare.range_end);
+        }
+        for inner in txn.success.iter_mut().chain(&mut txn.failure) {
+            if let Some(range) = &mut inner.request_range {
+                keep_start(&range.key, &mut range.range_end);
+            }
+            if let Some(delete) = &mut inner.request_delete_range {
+                keep_start(&delete.key, &mut delete.range_end);
+            }
+            if self.checks_whole_transactions {
+                self.remove_uncertain_checks(inner);
+                continue;
+            }
+            // Early releases check neither nested transactions, nor the lease and the previous value of a put.
+            inner.request_txn = None;
+            if let Some(put) = &mut inner.request_put {
+                put.lease = 0;
+                put.prev_kv = false;
+            }
+        }
     }
 
     fn changes_a_key(&self, op: &RequestOp) -> bool {
@@ -197,10 +237,12 @@ impl<'a> Replay<'a> {
     }
 
     /// Deletes a lease, and all its keys in one revision, unless etcd refuses that.
-    fn revoke(&mut self, sender: &Sender, lease: i64) -> io::Result<()> {
+    fn revoke(&mut self, sender: &Sender, lease: i64) -> io::Result<Effect> {
         let access = Access::of(sender, &self.state.accounts);
         if !self.may_use_lease(&access, lease) {
-            return Ok(());
+            // The token of root is outdated, which only early releases notice in a revoke.
+            let is_root = self.state.accounts.has_role(&sender.user, ROOT.as_bytes());
+            return Ok(if is_root { Effect::Unknown } else { Effect::Known });
         }
         // The store reaches this revision only if a key really changes.
         let revision = self.state.revision + 1;
@@ -209,7 +251,7 @@ impl<'a> Replay<'a> {
             self.delete(&key, &[], revision)?;
         }
         self.state.leases.remove(&lease);
-        Ok(())
+        Ok(Effect::Known)
     }
 
     fn change_alarm(&mut self, request: &AlarmRequest) {
@@ -406,18 +448,9 @@ impl<'a> Replay<'a> {
     }
 }
 
-/// Returns a transaction without the parts whose permissions only later releases of etcd check: nested transactions, and
-/// the lease and the previous value of a put.
-fn always_checked(txn: &TxnRequest) -> RequestOp {
-    let mut txn = txn.clone();
-    for inner in txn.success.iter_mut().chain(&mut txn.failure) {
-        inner.request_txn = None;
-        if let Some(put) = &mut inner.request_put {
-            put.lease = 0;
-            put.prev_kv = false;
-        }
-    }
-    RequestOp { request_txn: Some(txn), ..RequestOp::default() }
+/// Returns whether an operation is a put, or has one at any depth.
+fn has_any_put(op: &RequestOp) -> bool {
+    op.request_put.is_some() || op.request_txn.iter().flat_map(branches).any(has_any_put)
 }
 
 /// Returns the operations of both branches.

@@ -1,6 +1,6 @@
 use prost::Message;
 use remex_etcd::proto::{
-    AlarmRequest, DeleteRangeRequest, LeaseGrantRequest, LeaseId, Permission, PutRequest,
+    AlarmRequest, Compare, DeleteRangeRequest, LeaseGrantRequest, LeaseId, Permission, PutRequest,
     RequestOp, TxnRequest, alarm_action, alarm_type, permission_type,
 };
 
@@ -130,15 +130,7 @@ fn entry_whose_index_was_stored_too_early_is_applied_once() {
 #[test]
 fn refused_requests_change_nothing() {
     let state = &mut state();
-    let permissions = [("d", "f"), ("b", "d")].map(|(key, end)| Permission {
-        perm_type: permission_type::WRITE,
-        key: key.into(),
-        range_end: end.into(),
-    });
-    state.accounts.is_enabled = true;
-    state.accounts.roles.push(Role { name: "app".into(), permissions: permissions.into() });
-    let user = User { name: "ann".into(), roles: vec!["app".into()], ..User::default() };
-    state.accounts.users.push(user);
+    add_ann(state, permission_type::WRITE, [("d", "f"), ("b", "d")]);
     let delete = |end: &'static str, prev_kv| {
         Some(Action::Delete(DeleteRangeRequest { key: "c".into(), range_end: end.into(), prev_kv }))
     };
@@ -179,6 +171,45 @@ fn transaction_without_permission_blocks_only_if_some_release_changes_a_key() {
         let keys = replay(state, &[entry(1, 11, Some(Action::Txn(txn(op))))]);
         assert_eq!(keys.ok().as_deref(), expected);
     }
+}
+
+#[test]
+fn transaction_is_applied_only_if_etcd_has_certainly_applied_it() {
+    let put_d = PutRequest { key: "d".into(), ..PutRequest::default() };
+    let put_d = RequestOp { request_put: Some(put_d), ..RequestOp::default() };
+    let plain = TxnRequest { success: vec![put_d], ..TxnRequest::default() };
+    let comparing = |key: &'static str, end: &'static str| {
+        let compare = Compare { key: key.into(), range_end: end.into(), ..Compare::default() };
+        vec![Action::Txn(TxnRequest { compare: vec![compare], ..plain.clone() })]
+    };
+    let nested = RequestOp { request_txn: Some(plain.clone()), ..RequestOp::default() };
+    let nested = Action::Txn(TxnRequest { success: vec![nested], ..TxnRequest::default() });
+    let full =
+        AlarmRequest { action: alarm_action::ACTIVATE, member_id: 1, alarm: alarm_type::NOSPACE };
+    for (actions, expected) in [
+        (comparing("z", "y"), Some("a5 c2 ")),
+        (comparing("z", "d"), Some("a5 c2 ")),
+        (comparing("e", "d"), Some("a5 c2 d10 ")),
+        // The result depends on the order in which etcd has stored the permissions.
+        (comparing("m", "b"), None),
+        (vec![Action::Alarm(full), nested], None),
+    ] {
+        let state = &mut state();
+        add_ann(state, permission_type::READWRITE, [("d", "f"), ("m", "n")]);
+        let records: Vec<_> =
+            (11..).zip(actions).map(|(index, it)| entry(1, index, Some(it))).collect();
+        assert_eq!(replay(state, &records).ok().as_deref(), expected);
+    }
+}
+
+/// Enables users, and gives the sender of all entries these ranges.
+fn add_ann(state: &mut EtcdSnapshot, perm_type: i32, ranges: [(&'static str, &'static str); 2]) {
+    let permissions =
+        ranges.map(|(key, end)| Permission { perm_type, key: key.into(), range_end: end.into() });
+    state.accounts.is_enabled = true;
+    state.accounts.roles.push(Role { name: "app".into(), permissions: permissions.into() });
+    let user = User { name: "ann".into(), roles: vec!["app".into()], ..User::default() };
+    state.accounts.users.push(user);
 }
 
 /// Compares two members with these logs. `damage` changes the database of the second one.

@@ -44,6 +44,11 @@ impl StorageVersion {
         self >= Self { major: 3, minor: 7 }
     }
 
+    /// Returns whether every release with this format checks all permissions within a transaction.
+    pub(in crate::import) fn checks_whole_transactions(self) -> bool {
+        self >= Self { major: 3, minor: 7 }
+    }
+
     fn parse(text: &[u8]) -> Option<Self> {
         let mut numbers = str::from_utf8(text).ok()?.split('.');
         let major = numbers.next()?.parse().ok()?;

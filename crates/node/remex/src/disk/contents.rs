@@ -60,6 +60,8 @@ impl Contents {
                 return Ok(Self::Node);
             }
             (true, true) => return Ok(Self::NodeAndEtcd),
+            // `remex as etcd` creates an empty folder `member`, into which a restore can be moved by mistake.
+            (true, false) if has("member", "member/snap/db")? => return Ok(Self::NodeAndEtcd),
             (true, false) => return Ok(Self::Node),
             (false, true) => return Ok(Self::Etcd),
             (false, false) => {}

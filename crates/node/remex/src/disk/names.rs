@@ -22,13 +22,14 @@ pub(crate) const RECOVERING: &str = "identity.recovering";
 pub(crate) const FIRST_STATE: &str = "adopted-state";
 
 /// All names that a version of Remex has created in a data directory. Each name can also end with `.new` or `.rebuilt`.
-const OWN: [&str; 28] = [
+const OWN: [&str; 29] = [
     "lock",
     "identity",
     RECOVERING,
     "places",
     "owner",
     "members",
+    "member",
     FIRST_PEER,
     SECOND_CLUSTER,
     DEFAULTS,

@@ -46,6 +46,14 @@ pub(super) fn run(node_context: &NodeContext, damage: &Damage) -> Result<Option<
             );
             return Ok(Some(Step::Run));
         }
+        Ok(Rebuild::FoundCopy) => {
+            tracing::warn!(
+                target: LOG_TARGET,
+                "an older copy was written over the data directory, as in a rollback of kubeadm; \
+                 continuing with that copy, and moved the later writes to the folder `set-aside`"
+            );
+            return Ok(Some(Step::Run));
+        }
         Ok(Rebuild::NotNeeded) => format!(
             "{damage}. A second read found all files intact, and nothing was changed; check the \
              memory and the disk, and start the node again"

@@ -13,6 +13,7 @@ pub(crate) mod forward_timeout;
 pub(crate) mod handle;
 mod history_trimmer;
 pub(crate) mod indexer;
+mod overlay;
 pub(crate) mod rebuild;
 pub(crate) mod recovery;
 pub(crate) mod short_reads;

@@ -5,6 +5,7 @@
 //! | engine, with a complete log | an empty engine, to which the next start applies all entries |
 //! | engine, with a trimmed log | a copy of its rows, if all are readable after the correction of single bits |
 //! | log | a copy of the entries that the engine lacks, if all are readable in the same way |
+//! | log, over which an older copy of the directory was written | the log of that copy, as if the directory had been emptied first |
 //!
 //! Both replacements are complete before the first is installed, and each fits the original of the other. The damaged
 //! files move to the quarantine.
@@ -26,6 +27,7 @@ use crate::disk::file_ops::{create_durably, remove_folder};
 use crate::disk::placement::DataPart;
 use crate::disk::quarantine::replace_part;
 use crate::replica::committed::is_only_voter;
+use crate::replica::overlay;
 use crate::replica::recovery::{RecoveryParameters, StorageSizes, recovery_options};
 
 /// An error that does not prove a loss of data, such as a full disk.
@@ -34,6 +36,8 @@ pub(crate) type Failure = Box<dyn Error + Send + Sync>;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Rebuild {
     Done,
+    /// The node continues with an older copy that was written over its files.
+    FoundCopy,
     /// Data may be lost, so nothing was changed.
     Impossible,
     /// All files are intact.
@@ -94,8 +98,14 @@ fn replace_damaged_parts(parameters: &RecoveryParameters<'_>) -> Result<Rebuild,
         return Ok(if fits { Rebuild::NotNeeded } else { Rebuild::Impossible });
     }
 
-    let log = SalvagedLog::open(&FileDisk::read_only(directory.log())?)?;
     let seen = AppliedFile::read(directory, parameters.cluster).map_or(Index(0), |mark| mark.index);
+    if let Some(state) = &intact_state
+        && use_log_of_copy(parameters, state, seen, &options.log)?
+    {
+        return Ok(Rebuild::FoundCopy);
+    }
+
+    let log = SalvagedLog::open(&FileDisk::read_only(directory.log())?)?;
     let is_own = log.owners().all(|owner| owner == options.log.owner);
     if !is_own || log.last_index() < seen.get() || log.is_end_lost() && intact_log.is_none() {
         return Ok(Rebuild::Impossible);
@@ -127,6 +137,33 @@ fn replace_damaged_parts(parameters: &RecoveryParameters<'_>) -> Result<Rebuild,
         replace_part(directory.data_dirs(), part, &new_folder(parameters, part))?;
     }
     Ok(Rebuild::Done)
+}
+
+/// Replaces the log by an older copy that was written over it, and returns whether there is one. The engine and `seen`, the
+/// entry in the file `applied`, must come from the same copy. Otherwise, only a part of the directory has gone back in time.
+fn use_log_of_copy(
+    parameters: &RecoveryParameters<'_>,
+    state: &State<LsmEngine>,
+    seen: Index,
+    options: &remex_log::Options,
+) -> Result<bool, Failure> {
+    let new = new_folder(parameters, DataPart::Log);
+    if !overlay::extract(&parameters.directory.log(), &new)? {
+        return Ok(false);
+    }
+    let copy = match ReadOnlyLog::open(FileDisk::read_only(&new)?, options.clone()) {
+        Err(error) if error.is_damage() => None,
+        opened => opened?,
+    };
+    let is_whole = copy.is_some_and(|log| {
+        log.last_index() >= seen.get() && LogFit::of(&log, state, false).is_ok()
+    });
+    if !is_whole {
+        remove_folder(&new)?;
+        return Ok(false);
+    }
+    replace_part(parameters.directory.data_dirs(), DataPart::Log, &new)?;
+    Ok(true)
 }
 
 /// Creates the engine of the new cluster `founded`, or else a copy of the damaged one. Returns `None` if that lacks rows.

@@ -23,6 +23,7 @@ jobs:
           - crash
           - overwrites
           - etcd-faults
+          - robustness
           - acceptance
           - frames
           - fuzz

@@ -25,8 +25,9 @@ NIGHTLY_JUDGES = ["arm", *NODE_JUDGES]
 REMEX_JUDGES = ["kubernetes-objects", "kubernetes-undo", "etcdutl", "nginx", "python-client", "schemathesis"]
 REMEX_JUDGES += NIGHTLY_JUDGES
 # The tests of these libraries sleep for fixed times, so they and their nodes get the processor first.
-SUITES = ["etcd-client", "etcd3", "etcd3gw", "tooz"]
+SUITES = ["etcd-client", "etcd3", "etcd3gw", "kubernetes-storage", "tooz"]
 JUDGE_SECONDS_MAX = 900
+RUN_SECONDS_MAX = 300
 NODE_JUDGE_SECONDS_MAX = 3600
 KEEP_SECONDS_MAX = 10800
 LOG_LINES_SHOWN = 10
@@ -41,17 +42,19 @@ def parse_options() -> argparse.Namespace:
         help=f"{', '.join(JUDGES)} [default: all but {', '.join(NIGHTLY_JUDGES)}]",
     )
     parser.add_argument("--store", choices=["remex", "etcd"], default="remex")
-    parser.add_argument("--program", type=Path, help="the program of the store [default for etcd: 3.5.1]")
+    parser.add_argument("--program", type=Path, help="the program of the store [default for etcd: 3.7]")
     parser.add_argument("--arm-program", type=Path, metavar="PATH", help="Remex for ARM, for the test arm")
     parser.add_argument("--timed", action="store_true", help="also check speed, one test at a time")
     parser.add_argument("--fuzz", type=int, metavar="SECONDS", help="the time for each run of Schemathesis")
+    parser.add_argument("--seed", type=int, default=0, help="the first seed of robustness [default: 0]")
+    parser.add_argument("--runs", type=int, default=2, help="the seeds of robustness [default: 2]")
     parser.add_argument("--jobs", type=int, default=3, help="tests that run at the same time [default: 3]")
     parser.add_argument(
         "--etcd",
         type=Path,
-        default=tools.ETCD_FOR_KUBEADM,
+        default=tools.ETCD_3_6,
         metavar="DIR",
-        help="the folder with etcd, etcdctl and etcdutl for the test kubelet [default: those of Debian 13]",
+        help="the folder with etcd, etcdctl and etcdutl for the test kubelet [default: 3.6]",
     )
     parser.add_argument(
         "--keep-after",
@@ -80,7 +83,7 @@ def parse_options() -> argparse.Namespace:
     if "arm" in options.judges and not options.arm_program:
         parser.error("the acceptance test arm needs --arm-program; to build it, run: cargo xtask nightly arm")
     options.etcd = options.etcd.resolve()
-    options.program = (options.program or tools.ETCD_3_5 / "etcd").resolve()
+    options.program = (options.program or tools.ETCD / "etcd").resolve()
     if not os.access(options.program, os.X_OK):
         parser.error(f"{options.program} is not a program")
     if os.geteuid() != 0:
@@ -91,6 +94,8 @@ def parse_options() -> argparse.Namespace:
 def limit_seconds(judge: str, options: argparse.Namespace) -> int:
     if judge in NODE_JUDGES:
         return KEEP_SECONDS_MAX if options.keep_after else NODE_JUDGE_SECONDS_MAX
+    if judge == "robustness":
+        return JUDGE_SECONDS_MAX + RUN_SECONDS_MAX * int(options.runs)
     return JUDGE_SECONDS_MAX + 2 * int(options.fuzz or 0)
 
 
@@ -109,16 +114,16 @@ def run_isolated(judge: str, options: argparse.Namespace) -> tuple[bool, str]:
         *([f"--fuzz={options.fuzz}"] if options.fuzz else []),
         *([f"--keep-after={options.keep_after}"] if options.keep_after else []),
         *(f"--case={name}" for name in options.case),
-        f"--etcd={options.etcd}",
+        *[f"--etcd={options.etcd}", f"--seed={options.seed}", f"--runs={options.runs}"],
     ]
     # Variables such as ETCD_NAME or HTTP_PROXY must not change the result.
-    variables = {"PATH": f"{tools.ETCD_3_5}:{os.environ['PATH']}", "LANG": "C.UTF-8"}
+    variables = {"PATH": f"{tools.ETCD}:{os.environ['PATH']}", "LANG": "C.UTF-8"}
     result = subprocess.run(command, cwd=REPOSITORY, env=variables, stdout=subprocess.PIPE, text=True)
     summary = result.stdout.strip() or f"{judge} on {options.store}: FAILED with code {result.returncode}"
     if result.returncode == 0:
         shutil.rmtree(logs)
         return True, summary
-    for log in sorted(logs.iterdir()):
+    for log in sorted(logs.glob("*.log")):
         lines = log.read_text(errors="replace").splitlines()[-LOG_LINES_SHOWN:]
         print(f"--- end of {log}", *(line[:300] for line in lines), sep="\n", file=sys.stderr)
     return False, f"{summary}; logs: {logs}"

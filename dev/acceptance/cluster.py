@@ -1,8 +1,9 @@
 """A cluster of Remex or etcd on loopback. Both are started with the options of etcd."""
 
 import json
+import os
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Self
@@ -21,7 +22,7 @@ class Store:
         return self.name == "remex"
 
 
-REAL_ETCD = Store("etcd", tools.ETCD_3_5 / "etcd")
+REAL_ETCD = Store("etcd", tools.ETCD / "etcd")
 
 
 @dataclass
@@ -84,7 +85,13 @@ class Cluster:
         self.nodes.append(Node(f"{self._prefix}{number}", f"{host}:{port}", f"{host}:{port + 1}", data))
         return self.nodes[-1]
 
-    def start_node(self, node: Node, state: str = "new", options: Sequence[str] = ()) -> None:
+    def start_node(
+        self,
+        node: Node,
+        state: str = "new",
+        options: Sequence[str] = (),
+        variables: Mapping[str, str] | None = None,
+    ) -> None:
         node.process = start(
             f"{self.store.name}-{node.client_url.rpartition(':')[2]}",
             self.store.program,
@@ -97,6 +104,7 @@ class Cluster:
             *self._protect(),
             *self._options,
             *options,
+            env={**os.environ, **(variables or {})},
         )
 
     def restore(self, snapshot: Path) -> None:
@@ -120,12 +128,15 @@ class Cluster:
         self.__enter__()
 
     def restore_for_etcd(self, node: Node, snapshot: Path, *options: str) -> None:
-        run(tools.ETCD_3_5 / "etcdutl", "snapshot", "restore", snapshot, *self._identify(node), *options)
+        # In etcd 3.4, etcdctl has this command.
+        tool = "etcdctl" if self.store.program.parent == tools.ETCD_3_4 else "etcdutl"
+        program = self.store.program.with_name(tool)
+        run(program, "snapshot", "restore", snapshot, *self._identify(node), *options)
 
     def etcdctl(self, *arguments: str | Path, node: Node | None = None) -> str:
         """Runs etcdctl against one node, or else against all running nodes."""
         return run(
-            tools.ETCD_3_5 / "etcdctl",
+            tools.ETCD / "etcdctl",
             f"--endpoints={node.client_url if node else self.urls}",
             "--command-timeout=30s",
             *(f"--{option}={path}" for option, path in self.client_files.items()),

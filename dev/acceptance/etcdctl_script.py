@@ -38,13 +38,13 @@ def keys(t: Transcript) -> None:
         get fruit/ --prefix --sort-by VALUE --limit 1
         get fruit/c --from-key
         get '' --prefix
+        get fruit/ --prefix --count-only -w fields
+        get fruit/ --prefix --stream --limit 2 -w json
         del missing
         del fruit/cherry --prev-kv
         del vegetable/ --prefix -w json
         del z --from-key
     """)
-    if not t.is_3_4:
-        t.run("get fruit/ --prefix --count-only -w fields")
     t.run("put lines", stdin="one\ntwo\n")
     t.run("get lines")
     t.run("put large", stdin="x" * 1_500_000)
@@ -144,12 +144,12 @@ def maintenance(t: Transcript) -> None:
     t.run("move-leader <n1>")
     t.cluster.make_leader(t.cluster.nodes[1])
     t.run("move-leader <n2>")
-    # The columns: address, id, version, size, is leader, is learner, term, index, applied index, errors.
-    varying = r"(?m)3\.\d\.\d+, [\d.]+ [kM]?B|\d+, \d+, \d+(?=, $)"
+    # Hides the sizes from the database to the quota, and the term and the indexes.
+    varying = r"[\d.]+ [kM]?B, .* [MGT]B|(?<=, )\d+, \d+, \d+(?=, )"
     t.run("endpoint status", hide=varying)
     t.run("endpoint status --cluster", hide=varying, unordered=True)
     # The hash depends on the store, but all members must have the same.
-    first_hash = t.peek("endpoint hashkv --rev 8").split()[-1]
+    first_hash = t.peek("endpoint hashkv --rev 8").split(", ")[1]
     t.run("endpoint hashkv --rev 8 --cluster", hide=rf"(?<=, ){first_hash}\b", unordered=True)
     t.run("endpoint hashkv --rev 2")
     t.name("file", f"{tempfile.mkdtemp()}/backup")
@@ -202,9 +202,8 @@ def members(t: Transcript) -> None:
 
 
 def users(t: Transcript) -> None:
-    if not t.is_3_4:
-        t.run("auth status")
     t.run_all("""
+        auth status
         auth enable
         user add root:secret
         user add ada:first
@@ -243,10 +242,7 @@ def users(t: Transcript) -> None:
         user revoke-role ada reader --user root:secret
         role delete reader --user root:secret
         user delete ada --user root:secret
-    """)
-    if not t.is_3_4:
-        t.run("auth status --user root:secret")
-    t.run_all("""
+        auth status --user root:secret
         auth disable --user root:secret
         user list
         get new

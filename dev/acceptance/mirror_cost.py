@@ -13,6 +13,7 @@ from pathlib import Path
 
 from dev.acceptance.pause import call, encode, free_port
 from dev.acceptance.processes import WAIT_SECONDS_MAX, Failure, Process, kill, run, start, wait_for
+from dev.acceptance.tools import install_etcd
 
 TRANSACTION_BYTES = 50_000
 PLAIN_PAGE_KEYS = 10_000
@@ -172,10 +173,11 @@ def main() -> None:
     parser = argparse.ArgumentParser("python3 -m dev.acceptance.mirror_cost", description=__doc__)
     parser.add_argument("case", choices=cases)
     parser.add_argument("--program", type=program, required=True, help="a build of remex")
-    parser.add_argument("--etcd", type=program, required=True, help="with etcdctl in the same folder")
+    parser.add_argument("--etcd", type=program, help="another etcd than 3.7, with etcdctl in its folder")
     parser.add_argument("--keys", type=int, default=400_000, help="for the case copy")
     parser.add_argument("--value-bytes", type=int, default=50, help="for the case copy")
     options = parser.parse_args()
+    options.etcd = options.etcd or install_etcd()
     pair = Pair(options)
     with tempfile.TemporaryDirectory(prefix="remex-mirror-") as directory:
         os.chdir(directory)

@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any
 
 from dev.acceptance.processes import WAIT_SECONDS_MAX, Failure, Process, expect, kill, run, start, wait_for
+from dev.acceptance.tools import install_etcd
 
 MEMBERS = 3
 TRANSACTION_PUTS = 100
@@ -141,12 +142,13 @@ def main() -> None:
 
     parser = argparse.ArgumentParser("python3 -m dev.acceptance.pause", description=__doc__)
     parser.add_argument("--program", type=program, required=True, help="a release build of remex")
-    parser.add_argument("--etcd", type=program, required=True)
+    parser.add_argument("--etcd", type=program, help="another etcd than 3.7")
     parser.add_argument("--megabytes", type=int, default=500)
     parser.add_argument("--value-bytes", type=int, default=8000)
     parser.add_argument("--writes", type=int, default=10_000, help="puts after the preparation")
     parser.add_argument("--prepare", action=argparse.BooleanOptionalAction, default=True)
     options = parser.parse_args()
+    options.etcd = options.etcd or install_etcd()
     members = Members()
     with tempfile.TemporaryDirectory(prefix="remex-pause-") as directory:
         os.chdir(directory)

@@ -16,7 +16,7 @@ MASKS = [
     # The log of the client library.
     (r'^\{"level":.*\n', ""),
     (r"127\.0\.0\.1:\d+", "<address>"),
-    (r"(took =) \S+", r"\1 <time>"),
+    (r"(took(?: =)?) \S+", r"\1 <time>"),
     (r"(remaining\()\d+s", r"\1<time>"),
     (r'("raft_term":|"RaftTerm" : )\d+', r"\1<term>"),
     # etcdctl pads ids to 16 characters.
@@ -34,7 +34,6 @@ class Transcript:
         self._names: dict[str, str] = {}
         self._masks = list(MASKS)
         self._runs: Counter[str] = Counter()
-        self.is_3_4 = "API version: 3.4" in self.peek("version")
 
     def name(self, name: str, value: str | int) -> None:
         """Lets `<name>` stand for an id, an address or a path, in commands and in outputs."""

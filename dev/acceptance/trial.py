@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from dev.acceptance.cluster import Store
+from dev.acceptance.cluster import REAL_ETCD, Store
 from dev.acceptance.processes import Failure
 
 DIFFERENCES = tomllib.loads(Path(__file__).with_name("differences.toml").read_text())
@@ -25,6 +25,7 @@ class Trial:
         self.arm_program: Path | None = options.arm_program
         self.timed: bool = options.timed
         self.fuzz_seconds: int | None = options.fuzz
+        self.seeds = range(options.seed, options.seed + options.runs)
         self.etcd_programs: Path = options.etcd
         self.keep_after: str | None = options.keep_after
         self.cases: list[str] = options.case
@@ -33,6 +34,11 @@ class Trial:
         self.known = 0
         self.failed = 0
         self._started = time.monotonic()
+
+    @property
+    def both_stores(self) -> list[Store]:
+        """The real etcd as a control, which shows that a test is right, and the store."""
+        return [REAL_ETCD, self.store] if self.store.is_remex else [self.store]
 
     def run(self, judge: Callable[["Trial"], None]) -> None:
         try:

@@ -5,10 +5,11 @@ moves to the other processor, and the round is repeated.
 """
 
 import json
+import os
 import random
 import tempfile
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -60,7 +61,13 @@ class MixedCluster(Cluster):
     def find_processor(self, node: Node) -> Processor:
         return self.processors[self.nodes.index(node)]
 
-    def start_node(self, node: Node, state: str = "new", options: Sequence[str] = ()) -> None:
+    def start_node(
+        self,
+        node: Node,
+        state: str = "new",
+        options: Sequence[str] = (),
+        variables: Mapping[str, str] | None = None,
+    ) -> None:
         processor = self.find_processor(node)
         peers = [member.peer_url.removeprefix("https://") for member in self.nodes]
         node.process = start(
@@ -73,6 +80,7 @@ class MixedCluster(Cluster):
             *SMALL_SIZES,
             *LONG_TIMEOUTS,
             *options,
+            env={**os.environ, **(variables or {})},
         )
 
     def remex(self, node: Node, *arguments: str) -> str:

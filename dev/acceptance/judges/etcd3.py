@@ -17,6 +17,6 @@ def judge(trial: Trial) -> None:
             ["-p", "dev.acceptance.hypothesis_profile", "tests/test_etcd3.py"],
             PYTHONPATH=str(Path(__file__).parents[3]),
             HYPOTHESIS_STORAGE_DIRECTORY=tempfile.mkdtemp(),
-            TEST_ETCD_VERSION="v3.5",
+            TEST_ETCD_VERSION="v3.7",
         )
     judge_suite(trial, 82, results)

@@ -22,21 +22,22 @@ def judge(trial: Trial) -> None:
             if name == "test_move_leader":
                 cluster.make_leader(cluster.nodes[0])
             results[name] = run_test(program, name)
-    judge_suite(trial, 26, results)
+    judge_suite(trial, 28, results)
 
 
 def list_tests() -> list[tuple[Path, str]]:
-    """Leaves out the ignored tests, which need etcd 3.7 or containers."""
+    """Includes the ignored tests, which need etcd 3.7, except the one that needs containers."""
 
-    def list_names(program: Path, *options: str) -> set[str]:
-        return set(re.findall(r"^(\w+): test$", run(program, "--list", *options), re.MULTILINE))
+    def list_names(program: Path) -> set[str]:
+        return set(re.findall(r"^(\w+): test$", run(program, "--list"), re.MULTILINE))
 
     files = (tools.ETCD_CLIENT_SOURCE / "target/debug/deps").iterdir()
     programs = sorted(file for file in files if re.fullmatch(r"(client|namespace)-\w+", file.name))
-    return [(p, name) for p in programs for name in sorted(list_names(p) - list_names(p, "--ignored"))]
+    return [(p, name) for p in programs for name in sorted(list_names(p) - {"test_cluster"})]
 
 
 def run_test(program: Path, name: str) -> str | None:
-    command = ["timeout", "--verbose", str(WAIT_SECONDS_MAX), str(program), "--exact", name]
+    test = [str(program), "--include-ignored", "--exact", name]
+    command = ["timeout", "--verbose", str(WAIT_SECONDS_MAX), *test]
     result = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     return result.stdout if result.returncode != 0 else None

@@ -1,4 +1,4 @@
-"""etcdctl 3.4 and 3.5 must print the same for the store as for a real etcd.
+"""etcdctl 3.6 and 3.7 must print the same for the store as for a real etcd.
 
 With `--store etcd`, two clusters of etcd are compared, which shows that the masks are sufficient.
 """
@@ -14,7 +14,7 @@ from dev.acceptance.processes import log_of, run
 from dev.acceptance.transcript import Transcript
 from dev.acceptance.trial import Trial, describe
 
-CLIENTS = {"3.4": tools.ETCD_3_4 / "etcdctl", "3.5": tools.ETCD_3_5 / "etcdctl"}
+CLIENTS = {"3.6": tools.ETCD_3_6 / "etcdctl", "3.7": tools.ETCD / "etcdctl"}
 
 
 def judge(trial: Trial) -> None:

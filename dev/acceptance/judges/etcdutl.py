@@ -1,8 +1,6 @@
 """The tools of etcd restore the snapshots of Remex, and the real etcd then serves the same data."""
 
 import json
-import os
-import shutil
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -36,7 +34,7 @@ def native(remex: Cluster, *arguments: str | Path) -> str:
 
 def check_pages(file: Path) -> int:
     """Runs bbolt's check of all pages, and returns the revision of the file."""
-    status = run(tools.ETCD_3_5 / "etcdutl", "snapshot", "status", file, "--write-out=json")
+    status = run(tools.ETCD / "etcdutl", "snapshot", "status", file, "--write-out=json")
     return int(json.loads(status)["revision"])
 
 
@@ -72,7 +70,7 @@ def errors_of(*command: str | Path) -> str:
 
 
 def expect_refusal(etcd: Cluster, line: str, reason: str) -> None:
-    expect_text(errors_of(tools.ETCD_3_5 / "etcdctl", f"--endpoints={etcd.urls}", *line.split()), reason)
+    expect_text(errors_of(tools.ETCD / "etcdctl", f"--endpoints={etcd.urls}", *line.split()), reason)
 
 
 def empty_store(remex: Cluster) -> None:
@@ -98,7 +96,7 @@ def keys_and_leases(remex: Cluster) -> None:
         expect_refusal(etcd, f"get leased --rev={revision - 1}", "has been compacted")
         expect_refusal(etcd, f"watch leased --rev={revision - 1}", "has been compacted")
         arguments = [f"--endpoints={etcd.urls}", "watch", "gone/", "--prefix", f"--rev={revision}"]
-        watch = start("watch", tools.ETCD_3_5 / "etcdctl", *arguments)
+        watch = start("watch", tools.ETCD / "etcdctl", *arguments)
         wait_for("the last deletes", lambda: log_of("watch").read_text().count("DELETE") == 2)
         kill(watch)
         expect_text(etcd.etcdctl("lease", "timetolive", lease), "TTL(900s)")
@@ -114,14 +112,12 @@ def keys_and_leases(remex: Cluster) -> None:
 
 
 def converted_backup(remex: Cluster) -> None:
-    """Uses the etcd 3.4 of Debian, which follows the directory of 3.5 in the search path."""
-    program = shutil.which("etcd", path=os.environ["PATH"].partition(":")[2])
-    if not program:
-        raise Failure("etcd 3.4 is not installed: run .ci/install-tools")
+    """Each release of etcd restores the file with its own tool."""
     native(remex, "snapshot", "save", "backup")
     run(remex.store.program, "snapshot", "convert", "backup", "--to=etcd", FILE, "--etcd-only")
-    with restored(FILE, Store("etcd", Path(program))) as etcd:
-        expect(contents(etcd), contents(remex))
+    for folder in [tools.ETCD, tools.ETCD_3_6, tools.ETCD_3_5, tools.ETCD_3_4]:
+        with restored(FILE, Store("etcd", folder / "etcd")) as etcd:
+            expect(contents(etcd), contents(remex))
 
 
 def skipped_revisions(remex: Cluster) -> None:

@@ -66,9 +66,6 @@ class Machine:
         ]
         if cluster.store.is_remex:
             options = ["as", "etcd", *options]
-        else:
-            # These options are newer than etcd 3.5.
-            options = [it for it in options if not it.startswith(("--feature-gates", "--watch-progress"))]
         self.node.process = start(self.node.name, cluster.store.program, *options)
         cluster.nodes.append(self.node)
 

@@ -97,7 +97,7 @@ def open_streams(cluster: Cluster, _: Trial) -> None:
     for service, command in [("Watch", ["watch", "color"]), ("Lease", ["lease", "keep-alive", lease])]:
         labels = f'{{grpc_service="etcdserverpb.{service}", grpc_type="bidi_stream"}}'
         streams = f"sum(grpc_server_started_total{labels}) - sum(grpc_server_handled_total{labels})"
-        client = start("etcdctl", tools.ETCD_3_5 / "etcdctl", f"--endpoints={cluster.urls}", *command)
+        client = start("etcdctl", tools.ETCD / "etcdctl", f"--endpoints={cluster.urls}", *command)
         wait_until(f"{streams} == 1")
         kill(client)
         wait_until(f"{streams} == 0")
@@ -116,7 +116,7 @@ def dead_leader(cluster: Cluster, _: Trial) -> None:
 def lost_quorum(cluster: Cluster, _: Trial) -> None:
     cluster.find_leader().kill()
     wait_until(NO_LEADER)
-    client = start("etcdctl", tools.ETCD_3_5 / "etcdctl", f"--endpoints={cluster.urls}", "put", "a", "b")
+    client = start("etcdctl", tools.ETCD / "etcdctl", f"--endpoints={cluster.urls}", "put", "a", "b")
     wait_until("etcd_server_proposals_failed_total > 0")
     wait_until(f'grpc_server_handled_total{{grpc_method="Put", grpc_code=~"{FAILURES}"}} > 0')
     kill(client)

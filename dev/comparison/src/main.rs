@@ -42,7 +42,7 @@ use results::Results;
 use run::Run;
 
 const USAGE: &str = "usage: cargo xtask throughput [OPTIONS]
-  --etcd PATH        etcd [default: the one in PATH; without it, only Remex is measured]
+  --etcd PATH        etcd [default: 3.7, which `dev/acceptance/install etcd` builds; without it, only Remex is measured]
   --program PATH     remex [default: build it with --release]
   --api-server PATH  kube-apiserver [default: that of `dev/acceptance/install kubernetes`]
   --only PART,...    run these parts, and keep the other results if the programs are the same;
@@ -201,16 +201,13 @@ fn main() -> anyhow::Result<()> {
 fn prepare(options: &Options) -> anyhow::Result<Run> {
     let remex =
         options.program.clone().context("--program PATH is missing: cargo xtask sets it")?;
-    let in_path = || {
-        let path = env::var_os("PATH")?;
-        env::split_paths(&path).map(|folder| folder.join("etcd")).find(|file| file.is_file())
-    };
-    let etcd = options.etcd.clone().or_else(in_path);
-    let api_server = options.api_server.clone().unwrap_or_else(|| {
-        let home = || env::home_dir().unwrap_or_default().join(".cache");
-        let cache = env::var_os("XDG_CACHE_HOME").map_or_else(home, PathBuf::from);
-        cache.join("remex-acceptance/kubernetes/conda/bin/kube-apiserver")
-    });
+    // dev/acceptance/install puts both programs there.
+    let home = || env::home_dir().unwrap_or_default().join(".cache");
+    let cache = env::var_os("XDG_CACHE_HOME").map_or_else(home, PathBuf::from);
+    let installed = |path| cache.join("remex-acceptance").join(path);
+    let etcd = options.etcd.clone().or(Some(installed("etcd-3.7/etcd")).filter(|it| it.is_file()));
+    let api_server = options.api_server.clone();
+    let api_server = api_server.unwrap_or_else(|| installed("kubernetes/conda/bin/kube-apiserver"));
     // `/tmp` is often in memory, where a sync takes no time.
     let parent = env::var_os("TMPDIR").unwrap_or_else(|| "/var/tmp".into());
     let directory = tempfile::Builder::new().prefix("remex-comparison-").tempdir_in(parent)?;

@@ -2,9 +2,9 @@
 //!
 //! They need root and the programs that `.ci/install-tools` installs.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::{env, fs};
 
 use anyhow::{Context, bail, ensure};
 
@@ -63,10 +63,15 @@ impl<'a> Selection<'a> {
             let mut value = || rest.next().with_context(|| format!("{argument} needs a value"));
             match argument {
                 "--timed" => judges.push(argument),
-                "--store" | "--program" | "--arm-program" | "--jobs" | "--fuzz" => {
+                "--store" | "--program" | "--arm-program" | "--jobs" | "--fuzz" | "--runs" => {
                     judges.extend([argument, value()?])
                 }
-                "--seed" | "--operations" => tests.extend([argument, value()?]),
+                "--operations" => tests.extend([argument, value()?]),
+                "--seed" => {
+                    let seed = [argument, value()?];
+                    judges.extend(seed);
+                    tests.extend(seed);
+                }
                 _ if argument.starts_with('-') => bail!("unknown option {argument}"),
                 _ if is_judge(argument) => {
                     names_judge = true;
@@ -127,7 +132,8 @@ pub fn upgrade(commit: &str) -> anyhow::Result<()> {
     test("upgrade", &["--ignored", UPGRADE_TEST], &[("REMEX_PREVIOUS", &program)])
 }
 
-/// Builds `remex` of a commit without optimization, and returns the path of the program. Later calls reuse it.
+/// Builds `remex` of a commit without optimization, and returns the path of the program. It is outside the repository, so
+/// that other clones reuse it.
 ///
 /// # Errors
 /// Fails if the commit does not exist or cannot be built.
@@ -135,11 +141,14 @@ pub fn build_commit(commit: &str) -> anyhow::Result<PathBuf> {
     let target = commands::target().join("earlier");
     let hash =
         output(Command::new("git").args(["rev-parse", "--verify", commit]).current_dir(root()))?;
-    let program = target.join(hash.trim()).join("remex");
+    let home = || env::home_dir().unwrap_or_default().join(".cache");
+    let cache = env::var_os("XDG_CACHE_HOME").map_or_else(home, PathBuf::from);
+    let releases = cache.join("remex-ci/releases");
+    let program = releases.join(hash.trim()).join("remex");
     if program.exists() {
         return Ok(program);
     }
-    fs::create_dir_all(target.join(hash.trim()))?;
+    fs::create_dir_all(releases.join(hash.trim()))?;
     let source = tempfile::tempdir()?;
     let [archive, manifest, folder] = ["source.tar", "Cargo.toml", "."]
         .map(|name| source.path().join(name).display().to_string());
@@ -159,7 +168,10 @@ pub fn build_commit(commit: &str) -> anyhow::Result<PathBuf> {
         ("CARGO_PROFILE_DEV_LTO", "off"),
     ];
     cargo("earlier program", &build, &variables)?;
-    fs::rename(target.join("debug/remex"), &program)?;
+    // An interrupted copy must not look like a complete program.
+    let unfinished = program.with_extension("new");
+    fs::copy(target.join("debug/remex"), &unfinished)?;
+    fs::rename(unfinished, &program)?;
     Ok(program)
 }
 
@@ -233,7 +245,8 @@ mod tests {
             (judges.map(|words| words.join(" ")), tests.map(|words| words.join(" ")))
         };
         let words = |text: &str| Some(text.to_owned());
-        assert_eq!(select(&["--timed", "--seed", "7"]), (words("--timed"), words("--seed 7")));
+        let seeded = (words("--timed --seed 7"), words("--seed 7"));
+        assert_eq!(select(&["--timed", "--seed", "7"]), seeded);
         assert_eq!(select(&["--store", "etcd"]), (words("--store etcd"), None));
         assert_eq!(select(&["--timed", "etcd-client"]), (words("etcd-client --timed"), None));
         assert_eq!(select(&["documents"]), (None, words("documents")));

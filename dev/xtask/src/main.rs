@@ -18,7 +18,7 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   fuzz [--seconds N] [TARGET...]  fuzz the parsers, each for ten minutes; needs a C++ compiler and openssl
   fuzz --replay TARGET FILE  run one input that the fuzzer has saved
   crash [TEST] [ARGS]   run fault injection tests; see docs/explanation/testing.md
-  acceptance [NAME...]  run the acceptance tests (--store remex|etcd, --program PATH, --timed, --fuzz S, --jobs N),
+  acceptance [NAME...]  run the acceptance tests (--store remex|etcd, --program PATH, --timed, --fuzz S, --runs N, --jobs N),
                         and the Rust tests that need root or other programs (--seed N, --operations N)
   upgrade COMMIT        upgrade a cluster from an earlier commit under load, and downgrade it
   build-commit COMMIT   only build the program that `upgrade` needs

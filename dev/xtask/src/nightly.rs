@@ -65,6 +65,9 @@ const STEPS: &[(&str, Step)] = &[
         let variables = [("REMEX_FAULTS_SEED", &*seed), ("REMEX_FAULTS_RUNS", it.etcd_fault_runs)];
         test("etcd's API under faults", &["etcd_faults::", "--include-ignored"], &variables)
     }),
+    ("robustness", |it| {
+        acceptance(&["robustness", "--seed", &first_seed()?, "--runs", it.etcd_fault_runs])
+    }),
     ("acceptance", |it| {
         acceptance(&["--timed", "--seed", &first_seed()?, "--operations", it.operations])
     }),

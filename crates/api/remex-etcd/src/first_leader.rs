@@ -28,6 +28,11 @@ impl FirstLeader {
         *self.is_found.borrow()
     }
 
+    /// Replaces an error that says that the starting node has no leader or no quorum.
+    pub(crate) fn hide_absence(&self, status: Status) -> Status {
+        if status.code() == Code::Unavailable && !self.is_found() { STARTING } else { status }
+    }
+
     /// Waits only for a limited time, because the client may know a member that works.
     pub(crate) async fn wait(&self, limit: Duration) -> Result<(), Status> {
         let mut receiver = self.is_found.subscribe();

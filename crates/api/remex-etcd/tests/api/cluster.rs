@@ -88,6 +88,11 @@ impl Cluster {
         &mut self.settings[number].1.node
     }
 
+    /// Returns the options of the HTTP server for the next start of a node.
+    pub(crate) fn http_options(&mut self, number: usize) -> &mut remex_http::Options {
+        &mut self.settings[number].1.http
+    }
+
     /// Starts a node that does not run.
     pub(crate) async fn restart(&mut self, number: usize) {
         let (address, Settings { node, http, mut etcd, space }) = self.settings[number].clone();

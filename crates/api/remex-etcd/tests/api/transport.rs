@@ -173,9 +173,17 @@ async fn client_that_requires_a_leader_learns_that_there_is_no_leader() {
     cluster.stop(0).await;
     cluster.restart(0).await;
     let client = cluster.client(0).await.with_metadata("hasleader", "true").unwrap();
-    let (_sender, mut receiver) = client.open(method::WATCH).await.unwrap();
+    let (sender, mut receiver) = client.open(method::WATCH).await.unwrap();
     let status = soon(receiver.next()).await.unwrap_err();
     assert!(status.code() == Code::Unavailable && status != Status::NO_LEADER, "{status:?}");
+    // A client with a password logs in first, and does not ask for a leader then.
+    drop((client, sender, receiver));
+    cluster.stop(0).await;
+    cluster.http_options(0).request_timeout_ms = 200;
+    cluster.restart(0).await;
+    let login = r#"{"name":"ada","password":"secret"}"#;
+    let reply = cluster.http(0, "POST", "/v3/auth/authenticate", login).await;
+    assert_eq!(reply.json().unwrap()["message"], status.message());
 }
 
 #[tokio::test(flavor = "multi_thread")]

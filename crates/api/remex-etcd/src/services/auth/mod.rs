@@ -73,6 +73,14 @@ pub(crate) async fn authenticate(
     context: &Context,
     request: AuthenticateRequest,
 ) -> Result<AuthenticateResponse, Status> {
+    // The client for Go logs in before it resumes its watches.
+    log_in(context, request).await.map_err(|status| context.api.first_leader.hide_absence(status))
+}
+
+async fn log_in(
+    context: &Context,
+    request: AuthenticateRequest,
+) -> Result<AuthenticateResponse, Status> {
     let users = users(context)?;
     if !users.is_enabled() {
         // Another node may just have enabled users. The check then fails, but this node has caught up.

@@ -15,7 +15,7 @@ mod events;
 use std::pin::pin;
 use std::time::Duration;
 
-use remex_model::{Error, ErrorCode, ExtendedChanges, Revision};
+use remex_model::{Caller, Error, ErrorCode, ExtendedChanges, Revision};
 use remex_ops::watch::{Update, WatchSet, catch_up};
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -198,6 +198,9 @@ impl WatchStream<'_> {
     async fn end(&mut self, id: i64, error: Error) -> Result<(), Status> {
         if error.code == ErrorCode::Compacted {
             self.send_compacted(id, error.revision.unwrap_or_default()).await?;
+        } else if matches!(self.context.call.context().caller, Caller::Anonymous) {
+            // If users were just enabled, a client with a password logs in for its next stream.
+            return Err(Status::resumable(&error));
         } else if matches!(error.code, ErrorCode::Denied | ErrorCode::Unauthenticated) {
             let (cancel_reason, revision) =
                 (self.context.explain(error.into()).to_string(), self.revision());

@@ -117,3 +117,15 @@ async fn burst_of_logins_gives_tokens_that_work_at_once_on_other_nodes() {
         assert_eq!(listed.members.len(), visible, "a stranger sees only the node that responds");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn watch_from_before_the_users_can_resume_with_a_login() {
+    let cluster = Cluster::start(1).await;
+    let client = cluster.client(0).await;
+    let (mut sender, mut receiver) = client.open(method::WATCH).await.unwrap();
+    let create_request = Some(WatchCreateRequest { key: bytes("a"), ..Default::default() });
+    sender.send(&WatchRequest { create_request, ..Default::default() }).unwrap();
+    assert!(soon(receiver.next()).await.unwrap().unwrap().created);
+    enable(&client).await;
+    assert_eq!(soon(receiver.next()).await.unwrap_err().code(), Code::Unavailable);
+}

@@ -50,7 +50,7 @@ struct Stamps {
     time: String,
     /// Changes when the database of etcd is replaced. See [`identify`].
     database: String,
-    /// Changes when the folder of Remex is replaced, as by a copy. It identifies the file `adopted` in that folder.
+    /// Changes when the folder of Remex is replaced or overwritten, as by a copy. It identifies the file `adopted` in that folder.
     adopted: String,
 }
 
@@ -75,13 +75,17 @@ impl Adoption {
 
     /// Returns an error if etcd has got other data since the adoption. Then each store may have writes that the other lacks.
     pub(super) fn check_unchanged(&self) -> Result<(), Failure> {
+        self.check_no_inner_restore()?;
         let fingerprint = self.read_fingerprint()?;
         let Some(now) = self.read_stamps()? else { return Ok(()) };
         let compared_time = self.read_text(COMPARED_TIME)?.unwrap_or_default();
         let compared_files = self.read_text(COMPARED_FILES)?.unwrap_or_default();
         let is_same_time = compared_time == now.time;
         let (is_same_database, is_same_folder) = match compared_files.trim_end().split_once('\n') {
-            Some((database, adopted)) => (database == now.database, adopted == now.adopted),
+            // Releases before 0.7 have recorded only the beginning of the second line.
+            Some((database, adopted)) => {
+                (database == now.database, now.adopted.starts_with(adopted))
+            }
             // Release 0.4 has only recorded the time.
             None => (true, true),
         };
@@ -103,7 +107,7 @@ impl Adoption {
             return Ok(());
         }
         // `cp` onto the existing database keeps its inode, so only the files of Remex can show a copy.
-        // A copy of the whole directory replaces them too. If they are still the same files, this may be a restore.
+        // A copy of the whole directory writes them too. If they are still the same files, this may be a restore.
         if is_same_folder {
             return Err(self.changed(&format!(
                 "if you have only copied the files, and not restored the same snapshot again, \
@@ -118,6 +122,18 @@ impl Adoption {
              with the data of Remex"
         );
         Ok(())
+    }
+
+    /// Returns an error if `mv` has put a restore into the folder `member`, instead of replacing that folder.
+    fn check_no_inner_restore(&self) -> Result<(), Failure> {
+        if !lookup::exists(&self.data_dir.join("member").join(DATABASE))? {
+            return Ok(());
+        }
+        let (outer, inner) = (self.quote("member"), self.quote("member/member"));
+        let message = format!("the restore in {inner} is one level too deep; nothing was changed");
+        Err(Failure::Refused(message).remedy(format!(
+            "to use it, put it in the place of {outer}; to continue with the data of Remex, move it away"
+        )))
     }
 
     /// Reads the files of etcd after the swap.
@@ -200,7 +216,11 @@ impl Adoption {
         Ok(Some(Stamps {
             time: format!("{}.{:09}\n", database.mtime(), database.mtime_nsec()),
             database: identify(&database),
-            adopted: adopted.as_ref().map(identify).unwrap_or_default(),
+            adopted: adopted
+                .map(|file| {
+                    format!("{} {}.{:09}", identify(&file), file.mtime(), file.mtime_nsec())
+                })
+                .unwrap_or_default(),
         }))
     }
 

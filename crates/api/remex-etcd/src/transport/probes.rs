@@ -79,7 +79,11 @@ impl Check {
                 read(Consistency::Stale).await
             }
             Self::LinearizableRead if admin.leader().is_none() => {
-                Err(Status::NO_LEADER.message().to_owned())
+                // These checks say why, and what the operator can do.
+                let failed = admin.readiness().into_iter().filter(|check| !check.ok);
+                let mut reasons = vec![Status::NO_LEADER.message().to_owned()];
+                reasons.extend(failed.map(|check| check.detail));
+                Err(reasons.join("; "))
             }
             Self::LinearizableRead => read(Consistency::Linearizable).await,
             Self::Corruption if admin.maintenance().has_alarm(AlarmKind::Corrupt) => {

@@ -17,11 +17,11 @@ use crate::first_leader::FirstLeader;
 use crate::proto::ResponseHeader;
 use crate::rpc_metrics::RpcMetrics;
 
-/// The version of etcd that Remex reports. Clients select features by it.
-pub const VERSION: &str = "3.6.5";
+/// The version of etcd that Remex reports. Clients select features by it. It is the etcd of the differential test.
+pub const VERSION: &str = "3.7.5";
 
 /// The version that etcd reports for the whole cluster and for its storage. It has no patch level.
-pub(crate) const CLUSTER_VERSION: &str = "3.6.0";
+pub(crate) const CLUSTER_VERSION: &str = "3.7.0";
 
 /// Shortest time between two log lines about requests that are too large.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);

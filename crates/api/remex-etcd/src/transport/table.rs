@@ -205,7 +205,7 @@ pub(super) static RPCS: &[Rpc] = &[
     )
     .label("keys")
     .on_learner(),
-    stream!(RANGE_STREAM, kv::range_stream, Read).label("keys").on_learner(),
+    stream!(RANGE_STREAM, kv::range_stream, Read).label("keys"),
     unary!(PUT, kv::put, Write).label("key").with_values().changing_data(),
     unary!(DELETE_RANGE, kv::delete_range, Write).label("keys").changing_data(),
     unary!(TXN, kv::txn, AnyPermission).label("txn").with_items().changing_data(),

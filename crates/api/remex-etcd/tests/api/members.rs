@@ -11,6 +11,7 @@ use remex_testkit::cluster::ports::free_address;
 use remex_testkit::wait;
 
 use crate::cluster::{Cluster, bytes};
+use crate::long_range::read_stream;
 
 async fn list(client: &Client) -> Vec<Member> {
     let request = MemberListRequest { linearizable: true };
@@ -129,6 +130,9 @@ async fn learner_refuses_reads_from_its_start_and_stays_a_learner_while_it_lags(
         cluster.client(2).await.call(method::RANGE, &read).await,
         Err(Status::NOT_FOR_LEARNER)
     );
+    let stale = RangeRequest { serializable: true, ..read.clone() };
+    let streamed = read_stream(&cluster.client(2).await, &stale, async || ()).await;
+    assert_eq!(streamed, Err(Status::NOT_FOR_LEARNER));
 
     cluster.stop(2).await;
     for _ in 0..10 {

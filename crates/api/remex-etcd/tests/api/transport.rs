@@ -55,7 +55,7 @@ async fn health_and_version_are_reported_in_every_form() {
     let version = cluster.http(0, "GET", "/version", "").await.json().unwrap();
     assert_eq!(
         (&version["etcdserver"], &version["etcdcluster"]),
-        (&remex_etcd::VERSION.into(), &"3.6.0".into())
+        (&remex_etcd::VERSION.into(), &"3.7.0".into())
     );
     assert_eq!(version["api"][0], "v1");
 }

@@ -7,8 +7,9 @@ use remex_testkit::wait;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
+use crate::dialects::adopt::Members;
 use crate::dialects::as_commands::addresses;
-use crate::dialects::as_etcd::{plain_urls, start, wait_until_healthy};
+use crate::dialects::as_etcd::{authority, plain_urls, start, wait_until_healthy};
 use crate::dialects::{Sandbox, send};
 
 const NAMES: [&str; 6] = ["system:node:a", "Jane Doe", "svc/../app", "..", "-", "ü?a=1&b+%2F#"];
@@ -108,7 +109,7 @@ fn only_the_permission_beyond_the_earlier_limit_raises_the_cluster_version() {
 }
 
 /// Runs a program of etcd in the directory.
-fn run_tool(sandbox: &Sandbox, program: &str, words: &[&str]) -> String {
+pub(super) fn run_tool(sandbox: &Sandbox, program: &str, words: &[&str]) -> String {
     succeed(new_command(program).args(words).current_dir(sandbox.path()).output().unwrap().into())
 }
 
@@ -178,13 +179,89 @@ fn accounts_survive_the_move_and_the_way_back_and_a_loss_needs_consent() {
     etcdctl(sandbox, "root", "snapshot save back.db");
     stop(sandbox, node);
     let restore = format!("snapshot restore back.db --data-dir=back {own}");
-    // etcd 3.6 has moved this command to another program.
-    let has_etcdutl =
-        new_command("etcdutl").arg("version").output().is_ok_and(|it| it.status.success());
-    let program = if has_etcdutl { "etcdutl" } else { "etcdctl" };
-    run_tool(sandbox, program, &restore.split(' ').collect::<Vec<_>>());
+    run_tool(sandbox, "etcdutl", &restore.split(' ').collect::<Vec<_>>());
     start_etcd(sandbox, "back", &urls, client);
     for name in NAMES {
         assert_eq!(etcdctl(sandbox, name, "get a"), "a\n2\n");
     }
+}
+
+#[test]
+#[ignore = "needs etcd and etcdctl"]
+fn root_with_only_a_certificate_survives_the_move_and_a_restore() {
+    let sandbox = &mut Sandbox::new();
+    let issue = authority(sandbox.path(), "ca");
+    issue("server", "server");
+    issue("root", "root");
+    let [client, peer, probes] = addresses();
+    let own = format!(
+        "--initial-advertise-peer-urls=http://{peer} --initial-cluster=default=http://{peer}"
+    );
+    let options = format!(
+        "--listen-client-urls=https://{client} --advertise-client-urls=https://{client} {own} \
+         --listen-peer-urls=http://{peer} --listen-metrics-urls=http://{probes} --client-cert-auth \
+         --cert-file=server.crt --key-file=server.key --trusted-ca-file=ca.crt"
+    );
+    let etcdctl = |sandbox: &Sandbox, line: &str| {
+        let line = format!(
+            "--endpoints=https://{client} --cacert=ca.crt --cert=root.crt --key=root.key \
+             --command-timeout={}s {line}",
+            TEST_TIMEOUT.as_secs()
+        );
+        run_tool(sandbox, "etcdctl", &Vec::from_iter(line.split(' ')))
+    };
+    let etcd = start_etcd(sandbox, "old", &options, probes);
+    for line in ["user add root --no-password", "user grant-role root root", "auth enable"] {
+        etcdctl(sandbox, line);
+    }
+    etcdctl(sandbox, "put a 1");
+    stop(sandbox, etcd);
+
+    for data_dir in ["old", "restored"] {
+        let node = start(sandbox, "default", &format!("--adopt --data-dir={data_dir} {options}"));
+        wait_until_healthy(sandbox, node, probes);
+        assert!(etcdctl(sandbox, "auth status").contains("Status: true"));
+        assert_eq!(etcdctl(sandbox, "get a"), "a\n1\n");
+        // As in etcd, the last administrator with a password can go.
+        for line in ["user add admin:pw", "user grant-role admin root", "user delete admin"] {
+            etcdctl(sandbox, line);
+        }
+        etcdctl(sandbox, "snapshot save own.db");
+        stop(sandbox, node);
+        if data_dir == "old" {
+            let restore = format!("snapshot restore own.db --data-dir=restored {own}");
+            run_tool(sandbox, "etcdutl", &Vec::from_iter(restore.split(' ')));
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs etcd and etcdctl"]
+fn move_stops_if_clients_must_have_their_own_jwt() {
+    let mut members = Members::start(1, "");
+    let verifies = "--auth-token=jwt,pub-key=public,sign-method=RS256";
+    let issues = "--auth-token=jwt,priv-key=private,sign-method=RS256";
+    let is_refused = |members: &Members, options: &str| {
+        let ended = members.rehearse(0, &format!("--check {options}"));
+        let is_refused = ended.code != Some(0);
+        assert_eq!(is_refused, ended.stdout.contains("lose their access"), "{ended:?}");
+        is_refused
+    };
+    members.write(0, &["user add root:r", "user grant-role root root"]);
+    members.commit(0);
+    assert!(!is_refused(&members, verifies), "without users, no client needs a token");
+
+    let save = format!("snapshot save {} --user=root:r", members.path("saved").display());
+    members.write(0, &["auth enable", &save]);
+    assert!(is_refused(&members, verifies));
+    assert!(!is_refused(&members, issues));
+
+    members.write(0, &["user add robot --no-password --user=root:r", &save]);
+    assert!(is_refused(&members, issues));
+    assert!(!is_refused(&members, ""), "the robot cannot log in to etcd either");
+
+    members.kill(0);
+    members.assert_refused(0, &format!("--adopt {verifies}"), "their own JWT");
+    members.start_remex(0, &format!("--adopt {verifies} --accept-account-loss"));
+    members.etcdctl(0, "put /a 1 --user=root:r");
 }

@@ -11,6 +11,7 @@ use remex_testkit::wait;
 use serde_json::Value;
 
 use crate::dialects::Sandbox;
+use crate::dialects::accounts::run_tool;
 use crate::dialects::as_commands::addresses;
 
 /// With this option, a killed etcd has most writes only in its log.
@@ -24,13 +25,24 @@ pub(super) struct Members {
     /// Number of members in `--initial-cluster`.
     listed: usize,
     options: &'static str,
+    /// The name of etcd in `PATH`.
+    program: &'static str,
 }
 
 impl Members {
     pub(super) fn start(listed: usize, options: &'static str) -> Self {
+        Self::start_release("etcd", listed, options)
+    }
+
+    /// `program` is a name such as `etcd-3.4`.
+    pub(super) fn start_release(
+        program: &'static str,
+        listed: usize,
+        options: &'static str,
+    ) -> Self {
         let addresses = std::array::from_fn(|_| addresses());
-        let mut members =
-            Self { sandbox: Sandbox::new(), addresses, processes: [0; 4], listed, options };
+        let sandbox = Sandbox::new();
+        let mut members = Self { sandbox, addresses, processes: [0; 4], listed, options, program };
         (0..listed).for_each(|at| members.start_etcd(at, ""));
         (0..listed).for_each(|at| drop(members.read(at, "")));
         members
@@ -55,7 +67,7 @@ impl Members {
     }
 
     pub(super) fn start_etcd(&mut self, at: usize, more: &str) {
-        self.launch(at, new_command("etcd"), &format!("{LATE_COMMITS} {more}"));
+        self.launch(at, new_command(self.program), &format!("{LATE_COMMITS} {more}"));
     }
 
     pub(super) fn start_remex(&mut self, at: usize, more: &str) {
@@ -173,6 +185,44 @@ fn killed_member_keeps_its_writes_and_files_and_can_be_adopted_again() {
 
 #[test]
 #[ignore = "needs etcd"]
+fn killed_members_of_etcd_3_6_are_adopted() {
+    adopt_killed_members("etcd-3.6");
+}
+
+#[test]
+#[ignore = "needs etcd"]
+fn killed_members_of_etcd_3_5_are_adopted() {
+    adopt_killed_members("etcd-3.5");
+}
+
+#[test]
+#[ignore = "needs etcd"]
+fn killed_members_of_etcd_3_4_are_adopted() {
+    adopt_killed_members("etcd-3.4");
+}
+
+/// These releases keep their members in files `*.snap`, and the last writes only in their logs.
+fn adopt_killed_members(program: &'static str) {
+    let mut members = Members::start_release(program, 3, "--snapshot-count=5");
+    let granted = members.etcdctl(0, "lease grant 3600");
+    let lease = granted.split(' ').nth(1).unwrap();
+    members.write(0, &["user add ann:a", "role add app", "user grant-role ann app"]);
+    members.write(0, &["put /a 1", "put /a 2", "put /b 1", "del /b"]);
+    (0..3).for_each(|at| members.commit(at));
+    members.write(0, &[&format!("put /c 1 --lease={lease}"), "put /d 1"]);
+    let describe = |members: &Members| {
+        let lists = ["member list", "user get ann", "lease list"];
+        (members.read(0, ""), members.history(0), lists.map(|line| members.etcdctl(0, line)))
+    };
+    let before = describe(&members);
+    assert_eq!(members.rehearse(1, "--prepare").code, Some(0));
+    (0..3).for_each(|at| members.kill(at));
+    (0..3).for_each(|at| members.start_remex(at, "--adopt"));
+    assert_eq!(describe(&members), before);
+}
+
+#[test]
+#[ignore = "needs etcd"]
 fn restored_directory_is_adopted_and_a_second_restore_is_noticed() {
     let mut members = Members::start(1, "");
     members.etcdctl(0, "put /a 1");
@@ -187,7 +237,7 @@ fn restored_directory_is_adopted_and_a_second_restore_is_noticed() {
              --initial-advertise-peer-urls={peer}",
             restored.display()
         );
-        members.etcdctl(0, &line);
+        run_tool(&members.sandbox, "etcdutl", &Vec::from_iter(line.split_whitespace()));
         fs::remove_dir_all(members.path("n0/member")).unwrap();
         fs::rename(restored.join("member"), members.path("n0/member")).unwrap();
     };
@@ -206,6 +256,19 @@ fn restored_directory_is_adopted_and_a_second_restore_is_noticed() {
     assert_eq!(members.read(0, "")["count"], 2);
 
     crate::cluster::file_modes::assert_private(&members.path("n0/remex/log"));
+
+    // kubeadm rolls back by replacing `member`, and by writing over all other files.
+    members.kill(0);
+    run_tool(&members.sandbox, "sh", &["-ec", "cp -R n0 copy; rm -r n0/member; cp -R copy/. n0"]);
+    members.start_remex(0, "--adopt");
+    assert_eq!(members.read(0, "")["count"], 2);
+
+    // `mv` puts a restore into the existing folder `member`.
+    members.kill(0);
+    fs::rename(members.path("copy/member"), members.path("n0/member/member")).unwrap();
+    members.assert_refused(0, "--adopt", "one level too deep");
+    fs::remove_dir_all(members.path("n0/member/member")).unwrap();
+    members.start_remex(0, "--adopt");
 
     // A restore with `cp` writes into the existing files.
     members.kill(0);

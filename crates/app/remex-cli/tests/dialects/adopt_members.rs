@@ -12,6 +12,7 @@ use remex_testkit::wait;
 use serde_json::Value;
 
 use crate::dialects::Sandbox;
+use crate::dialects::accounts::run_tool;
 use crate::dialects::as_commands::addresses;
 
 /// The id, the name, the peer address, the client URL, and whether the member is a learner.
@@ -107,6 +108,10 @@ impl Members {
         let peer = self.options[key].peer;
         let line = format!("member add {key} --peer-urls=http://{peer} {more}");
         let added = self.etcdctl(through, &line);
+        // A new member of etcd exits if it asks one that has not applied the change. This read waits for that.
+        for other in self.running.keys().filter(|other| **other != through) {
+            self.list(other);
+        }
         let keys = Vec::from_iter(self.running.keys().copied().chain([key]));
         self.options.get_mut(key).unwrap().initial = format!(
             "--initial-cluster-state=existing --initial-cluster={}",
@@ -262,7 +267,7 @@ fn members_of_a_restore_replace_those_of_the_saved_cluster() {
             "snapshot restore saved.db --data-dir={key} --name={key} {founders} \
              --initial-advertise-peer-urls=http://{peer}"
         );
-        members.etcdctl(key, &line);
+        run_tool(&members.sandbox, "etcdutl", &Vec::from_iter(line.split_whitespace()));
         let mut names = Vec::from_iter(members.read_files(key).unwrap().into_iter().map(|it| it.1));
         names.sort();
         assert_eq!(names, ["a", "b"]);

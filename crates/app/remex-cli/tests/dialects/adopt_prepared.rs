@@ -240,7 +240,7 @@ fn check_and_preparation_fail_exactly_while_the_disk_lacks_the_reserve() {
 #[test]
 #[ignore = "needs etcd"]
 fn check_names_the_keys_of_the_old_api() {
-    let members = Members::start(1, "--enable-v2 --snapshot-count=10");
+    let members = Members::start_release("etcd-3.4", 1, "--enable-v2 --snapshot-count=10");
     let names_them = || members.rehearse(0, "--check").stdout.contains("keys of the old API v2");
     assert!(!names_them());
     let mut client = HttpClient::new(members.addresses[0][0], remex_testkit::cluster::TEST_TIMEOUT);

@@ -100,7 +100,7 @@ fn program_called_etcd_has_its_version_and_help() {
     let sandbox = Sandbox::new();
     let etcd = sandbox.path().join("etcd");
     std::os::unix::fs::symlink(binary(), &etcd).unwrap();
-    for (option, text) in [("--version", "etcd Version: 3.6."), ("-h", "--unsafe-no-fsync")] {
+    for (option, text) in [("--version", "etcd Version: 3.7."), ("-h", "--unsafe-no-fsync")] {
         let output = new_command(&etcd).arg(option).output().unwrap();
         assert!(output.status.success());
         assert!(String::from_utf8(output.stdout).unwrap().contains(text), "{option}");

@@ -7,6 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use remex_testkit::{random_text, wait};
 use serde_json::{Value, json};
 
+use crate::dialects::accounts::run_tool;
 use crate::dialects::as_commands::addresses;
 use crate::dialects::as_etcd::{gateway, plain_urls, start, wait_for_log, wait_until_healthy};
 use crate::dialects::{Sandbox, send};
@@ -171,4 +172,41 @@ fn option_allows_huge_values_in_an_existing_cluster_and_their_work_stays_bounded
     let import = sandbox.run(&["import", "export.ndjson", "-e", &address]);
     assert_eq!(import.code, Some(0), "{}", import.stderr);
     assert!(send(client, "GET", "/v1/kv/quotes", "").text() == quotes);
+}
+
+/// kubeadm copies the directory of the running member. To roll back, it deletes the folder `member`, and copies the files back.
+#[test]
+fn member_has_the_keys_of_the_copy_after_a_rollback_of_kubeadm() {
+    let (sandbox, [client, peer]) = (&mut Sandbox::new(), addresses());
+    let line = format!("{} --data-dir=data", plain_urls([client, peer]));
+    let shell = |sandbox: &Sandbox, script| run_tool(sandbox, "sh", &["-ec", script]);
+    let node = start(sandbox, "one", &line);
+    wait_until_healthy(sandbox, node, client);
+    call(client, "kv/put", &pair("before", "1"));
+    shell(sandbox, "cp -a data copy");
+    // These values fill further segments of the log.
+    let random = &mut fastrand::Rng::with_seed(1);
+    for number in 0..8 {
+        call(client, "kv/put", &pair(&format!("after{number}"), &random_text(random, 1 << 20)));
+    }
+    sandbox.process(node).stop().unwrap();
+    shell(sandbox, "test -d copy/member; rm -r data/member; cp -R copy/. data");
+    let node = start(sandbox, "one", &line);
+    wait_until_healthy(sandbox, node, client);
+    assert_eq!(call(client, "kv/range", &key("before"))["count"], "1");
+}
+
+#[test]
+fn probes_have_the_text_of_etcd_and_remex_still_gets_its_own() {
+    let (sandbox, [client, peer]) = (&mut Sandbox::new(), addresses());
+    let node = start(sandbox, "one", &plain_urls([client, peer]));
+    wait_until_healthy(sandbox, node, client);
+    let get = |target| send(client, "GET", target, "");
+    assert_eq!(get("/readyz").text(), "ok\n");
+    assert_eq!(get("/readyz/non_learner?verbose").text(), "[+]non_learner ok\nok\n");
+    assert_eq!(get("/readyz/leader").status, 200, "a check of the native API");
+    assert_eq!(sandbox.run(&["health", "-e", &client.to_string()]).code, Some(0));
+    call(client, "maintenance/alarm", &json!({"action": "ACTIVATE", "alarm": "CORRUPT"}));
+    assert_eq!(get("/readyz").status, 503);
+    assert_eq!(get("/readyz?exclude=data_corruption").status, 200);
 }

@@ -14,12 +14,13 @@ pub(crate) async fn compact(
     context: &Context,
     request: CompactionRequest,
 ) -> Result<HeaderResponse, Status> {
-    let revision = u64::try_from(request.revision).or(Err(Status::COMPACTED))?;
+    let revision = u64::try_from(request.revision).ok().map(Revision);
     // The log does not know the mark of this node's auto-compaction.
-    if Some(Revision(revision)) <= context.admin().maintenance().compaction_mark {
+    let mark = context.admin().maintenance().compaction_mark;
+    let Some(revision) = revision.filter(|revision| Some(*revision) > mark) else {
         context.authorize(Need::Root).await?;
         return Err(Status::COMPACTED);
-    }
-    let written = context.call.maintain(MaintenanceWrite::Compact(Revision(revision))).await?;
+    };
+    let written = context.call.maintain(MaintenanceWrite::Compact(revision)).await?;
     Ok(HeaderResponse { header: context.header(written.revision) })
 }

@@ -34,7 +34,7 @@ async fn put_partly(context: &Context, request: PutRequest) -> Result<PutRespons
         Ok((revision, selection)) => {
             Ok(PutResponse { header: context.header(revision), ..put_response(selection) })
         }
-        // Outside of a transaction, etcd checks the lease before the key.
+        // etcd checks the lease before the key.
         Err(status) if status.cause() == Some(ErrorCode::KeyNotFound) && request.lease != 0 => {
             let read =
                 ReadLeases::One { lease: convert::lease(request.lease), after: None, limit: 0 };

@@ -1,6 +1,7 @@
 //! Creates a watch on a stream.
 
 use bytes::Bytes;
+use remex_model::auth::{Need, Verb};
 use remex_model::{Consistency, Error, ErrorCode, RefusalCause, Revision};
 
 use super::events::Selection;
@@ -21,7 +22,11 @@ impl WatchStream<'_> {
             return self.refuse(Status::COMPACTED.message().into()).await;
         };
         if range.is_empty() {
-            return self.refuse("mvcc: watcher range is empty".into()).await;
+            // etcd checks the permission first.
+            return match self.context.authorize(Need::Key(Verb::Read, &key)).await {
+                Ok(_) => self.refuse("mvcc: watcher range is empty".into()).await,
+                Err(status) => self.refuse(self.context.explain(status).to_string()).await,
+            };
         }
         if request.watch_id != 0 && self.watches.get_mut(request.watch_id).is_some() {
             return self

@@ -23,7 +23,8 @@ use crate::cluster::{Cluster, bytes};
 
 /// A published test vector of bcrypt. Its low cost keeps the tests fast.
 const PASSWORD: &str = "U*U";
-const PASSWORD_HASH: &str = "$2a$05$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyOeW";
+pub(crate) const PASSWORD_HASH: &str =
+    "$2a$05$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyOeW";
 
 pub(crate) fn named(name: &str) -> NameRequest {
     NameRequest { name: name.into() }

@@ -10,19 +10,21 @@ use remex_testkit::wait;
 
 use crate::cluster::bytes;
 
-const INSTALL: &str = "etcd is not in PATH; .ci/install-tools shows how to install it";
+const INSTALL: &str = "etcd is not in PATH; .ci/install-tools installs it";
 
 /// An etcd with one member. It ends when it is dropped.
 pub(super) struct Etcd {
     pub(super) client: Client,
     _process: Process,
+    logs: Logs,
     directory: tempfile::TempDir,
 }
 
 impl Etcd {
-    pub(super) async fn start() -> Self {
+    /// `name` is that of the program in `PATH`.
+    pub(super) async fn start(name: &str) -> Self {
         let path = std::env::var_os("PATH").unwrap_or_default();
-        let mut programs = std::env::split_paths(&path).map(|folder| folder.join("etcd"));
+        let mut programs = std::env::split_paths(&path).map(|folder| folder.join(name));
         let program = programs.find(|program| program.is_file()).expect(INSTALL);
         let directory = tempfile::tempdir().unwrap();
         let (address, peer) = (ports::free_address().unwrap(), ports::free_address().unwrap());
@@ -36,6 +38,7 @@ impl Etcd {
             "--heartbeat-interval=10".to_owned(),
             "--election-timeout=100".to_owned(),
             "--unsafe-no-fsync".to_owned(),
+            "--bcrypt-cost=4".to_owned(),
             "--log-level=error".to_owned(),
         ];
         let logs = Logs::new(directory.path(), "etcd");
@@ -44,12 +47,21 @@ impl Etcd {
             connect(&address.to_string()).await.map_err(|error| format!("{error}\n{}", logs.tail()))
         };
         let client = wait::until_async("etcd", ready).await;
-        Self { client, _process: process, directory }
+        Self { client, _process: process, logs, directory }
     }
 
     /// Returns the parent of the data directory `data`.
     pub(super) fn path(&self) -> &std::path::Path {
         self.directory.path()
+    }
+}
+
+impl Drop for Etcd {
+    #[expect(clippy::print_stdout, reason = "a request can also crash etcd")]
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            println!("{}", self.logs.tail());
+        }
     }
 }
 

@@ -1,50 +1,77 @@
 //! Sends the same random programs to a real etcd and to Remex. Responses, revisions, errors and the events of watches must be
 //! equal. `cargo xtask acceptance` runs this test.
 //!
-//! The responses of etcd are the specification. `docs/reference/etcd-api.md` lists the intended differences.
+//! The responses of etcd are the specification, apart from the intended [`differences`].
 
+mod differences;
 mod etcd;
 mod programs;
 mod replay;
 mod server;
+mod users;
 mod watches;
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use remex_etcd::Status;
+use remex_etcd::proto::{Empty, method};
 
 use crate::cluster::Cluster;
+use differences::Case;
 use etcd::Etcd;
-use programs::{Request, program, shorten};
+use programs::{Request, Step, program, shorten};
 use server::{Response, Server};
+use users::{Owners, User};
 use watches::Watches;
 
 /// A lease may expire before its keys are written. Then the program runs again.
 const ATTEMPTS_MAX: usize = 20;
 
 /// Number of operations, also those in transactions. `cargo xtask nightly` runs more.
-const OPERATIONS: u64 = 4_000;
+const OPERATIONS: u64 = 6_000;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs etcd"]
-#[expect(clippy::print_stdout, reason = "a long run reports what it has compared")]
 async fn random_programs_have_the_same_results_as_in_etcd() {
-    let first = setting("REMEX_ETCD_SEED").unwrap_or(0);
+    let expected = differences::OF_KEYS.map(|(name, _)| name);
+    compare_programs(&[User::Root], &expected).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
+async fn random_programs_of_several_users_have_the_same_results_as_in_etcd() {
+    let mut expected = Vec::from(differences::OF_USERS.map(|(name, _)| name));
+    expected.push(differences::OF_WATCHES);
+    compare_programs(&User::ALL, &expected).await;
+}
+
+/// `expected` names the differences that the default programs must show, so that none stays listed without need.
+#[expect(clippy::print_stdout, reason = "a long run reports what it has compared")]
+async fn compare_programs(users: &[User], expected: &[&str]) {
+    let chosen_seed = setting("REMEX_ETCD_SEED");
     let operations_min = setting("REMEX_ETCD_OPERATIONS").unwrap_or(OPERATIONS);
-    let (etcd, remex) = (Etcd::start().await, Cluster::start(1).await);
-    let servers = [Server(etcd.client.clone()), Server(remex.client(0).await)];
-    let (mut total, mut seed) = (Totals::default(), first);
-    while total.operations < operations_min {
-        match run(&servers, &program(seed)).await {
-            Ok(Totals { operations, events }) => {
-                total.operations += operations;
-                total.events += events;
-            }
-            Err(found) => panic!("seed {seed}: {}", shortest(&servers, program(seed), found).await),
+    let (etcd, remex) = (Etcd::start("etcd").await, Cluster::start(1).await);
+    let status = etcd.client.call(method::STATUS, &Empty {}).await.unwrap();
+    assert_eq!(status.version, remex_etcd::VERSION, "Remex reports the version of its peer");
+    let mut remex_server = Server::new(remex.client(0).await, users).await;
+    remex_server.ends_leases = true;
+    let servers = &mut [Server::new(etcd.client.clone(), users).await, remex_server];
+    let mut totals = Totals::default();
+    let mut seed = chosen_seed.unwrap_or(0);
+    while totals.operations < operations_min {
+        let program = program(seed, users);
+        if let Err(found) = run(servers, &program, &mut totals).await {
+            panic!("seed {seed}: {}", shortest(servers, program, found).await);
         }
         seed += 1;
     }
-    println!("{} programs have no difference: {total:?}", seed - first);
+    println!("the programs before the seed {seed} have only intended differences: {totals:?}");
+    if chosen_seed.is_none() && operations_min >= OPERATIONS {
+        for name in expected {
+            assert!(totals.differences.contains_key(name), "no program has shown: {name}");
+        }
+    }
 }
 
 fn setting(name: &str) -> Option<u64> {
@@ -57,6 +84,14 @@ fn setting(name: &str) -> Option<u64> {
 struct Totals {
     operations: u64,
     events: usize,
+    /// How often each intended difference has occurred.
+    differences: BTreeMap<&'static str, u64>,
+}
+
+impl Totals {
+    fn count_difference(&mut self, name: &'static str) {
+        *self.differences.entry(name).or_default() += 1;
+    }
 }
 
 /// Why a program has ended early.
@@ -78,29 +113,33 @@ fn compare<T: PartialEq + std::fmt::Debug>(
 
 /// Removes requests and operations as long as the results still differ. Describes what remains.
 async fn shortest(
-    servers: &[Server; 2],
-    mut program: Vec<Request>,
+    servers: &mut [Server; 2],
+    mut program: Vec<Step>,
     mut difference: String,
 ) -> String {
     let mut element = 0;
     while let Some(shorter) = shorten(&program, element) {
-        match run(servers, &shorter).await {
-            Ok(_) => element += 1,
+        match run(servers, &shorter, &mut Totals::default()).await {
+            Ok(()) => element += 1,
             Err(found) => (program, difference) = (shorter, found),
         }
     }
     let mut text = "the results of this program differ:\n".to_owned();
-    for request in &program {
-        writeln!(text, "{request:?}").unwrap();
+    for Step { user, request } in &program {
+        writeln!(text, "{user:?}: {request:?}").unwrap();
     }
     text + &difference
 }
 
 /// Runs a program in etcd and in Remex. Returns a description of the first difference.
-async fn run(servers: &[Server; 2], program: &[Request]) -> Result<Totals, String> {
+async fn run(
+    servers: &mut [Server; 2],
+    program: &[Step],
+    totals: &mut Totals,
+) -> Result<(), String> {
     for _ in 0..ATTEMPTS_MAX {
-        match attempt(servers, program).await {
-            Ok(totals) => return Ok(totals),
+        match attempt(servers, program, totals).await {
+            Ok(()) => return Ok(()),
             Err(Stop::Difference(text)) => return Err(text),
             Err(Stop::LeaseExpiredEarly) => {}
         }
@@ -108,44 +147,72 @@ async fn run(servers: &[Server; 2], program: &[Request]) -> Result<Totals, Strin
     panic!("a lease expired {ATTEMPTS_MAX} times before its keys were written");
 }
 
-async fn attempt(servers: &[Server; 2], program: &[Request]) -> Result<Totals, Stop> {
+async fn attempt(
+    servers: &mut [Server; 2],
+    program: &[Step],
+    totals: &mut Totals,
+) -> Result<(), Stop> {
     let [etcd, remex] = servers;
     let start = etcd.clear().await.max(remex.clear().await) + 1;
     tokio::join!(etcd.compact_at(start), remex.compact_at(start));
-    let (mut watches, mut compacted, mut operations) = (Watches::default(), start, 0);
-    for request in program.iter().chain(&programs::last_requests()) {
-        let request = request.after_revision(start);
-        operations += 1;
-        match &request {
-            Request::Watch(create) => {
-                watches.create(servers, create, compacted).await?;
-                continue;
-            }
-            // A compaction would cancel the watches that lag, and remove their previous values.
-            Request::Compact(_) => {
-                watches.wait_until_synced(etcd).await;
-                watches.compare_events(remex).await?;
-            }
-            _ => {}
+    let mut watches = Watches::default();
+    let mut owners = Owners::new();
+    let mut compacted = start;
+    for step in program.iter().chain(&programs::last_steps()) {
+        let step = &step.after_revision(start);
+        totals.operations += 1;
+        if let Request::Watch(create) = &step.request {
+            watches.create(servers, step.user, create, compacted).await?;
+            continue;
         }
-        let responses: [_; 2] = tokio::join!(etcd.send(&request), remex.send(&request)).into();
-        match (&request, &responses) {
-            (Request::Expire(_), _) if responses.contains(&Err(Status::LEASE_NOT_FOUND)) => {
-                return Err(Stop::LeaseExpiredEarly);
-            }
-            (Request::Txn(_), [Err(etcd), Err(remex)]) if is_checked_later(etcd, remex) => continue,
-            (Request::Compact(compact), [Ok(_), _]) => compacted = compact.revision,
-            (_, [Ok(response), _]) => operations += Response::inner_operations(response),
-            _ => {}
+        let [etcd, remex] = servers;
+        // A compaction would cancel the watches that lag, and remove their previous values.
+        if matches!(step.request, Request::Compact(_)) {
+            watches.wait_until_synced(etcd).await;
+            watches.compare_events(remex).await?;
         }
-        compare(&format!("the responses to {request:?}"), &responses)?;
+        let responses: [_; 2] = tokio::join!(etcd.send(step), remex.send(step)).into();
+        let [etcd, remex] = &responses;
+        if matches!(step.request, Request::Expire(_))
+            && responses.contains(&Err(Status::LEASE_NOT_FOUND))
+        {
+            return Err(Stop::LeaseExpiredEarly);
+        }
+        if let Err(stop) = compare(&format!("the responses to {step:?}"), &responses) {
+            let name = Case { step, etcd, remex, owners: &owners }.explain().ok_or(stop)?;
+            totals.count_difference(name);
+            if have_diverged(&step.request, &responses) {
+                totals.events += watches.events;
+                return Ok(());
+            }
+        }
+        match (&step.request, etcd) {
+            (Request::Compact(compact), Ok(_)) => compacted = compact.revision,
+            (Request::Grant(lease), Ok(_)) => drop(owners.insert(lease.id, Some(step.user))),
+            (Request::DeleteUser, _) => {
+                owners.values_mut().filter(|it| **it == Some(step.user)).for_each(|it| *it = None);
+                if watches.end_those_of(step.user).await {
+                    totals.count_difference(differences::OF_WATCHES);
+                }
+            }
+            (_, Ok(response)) => totals.operations += Response::inner_operations(response),
+            (_, Err(_)) => {}
+        }
     }
-    watches.compare_events(remex).await?;
-    Ok(Totals { operations, events: watches.events })
+    watches.compare_events(&servers[1]).await?;
+    totals.events += watches.events;
+    Ok(())
 }
 
-/// Before 3.6, etcd checks all puts of a transaction before its reads. Remex checks them in order, like 3.6.
-fn is_checked_later(etcd: &Status, remex: &Status) -> bool {
-    [Status::KEY_NOT_FOUND, Status::LEASE_NOT_FOUND].contains(etcd)
-        && [Status::COMPACTED, Status::FUTURE_REVISION].contains(remex)
+/// Returns whether the stores may have different data after these different responses.
+fn have_diverged(request: &Request, [etcd, remex]: &[Result<Response, Status>; 2]) -> bool {
+    match request {
+        Request::DeleteUser => true,
+        Request::Put(_)
+        | Request::Delete(_)
+        | Request::Txn(_)
+        | Request::Grant(_)
+        | Request::Revoke(_) => etcd.is_ok() != remex.is_ok(),
+        _ => false,
+    }
 }

@@ -8,6 +8,7 @@ use remex_etcd::proto::{
     compare_target, sort_target, watch_filter,
 };
 
+use super::users::User;
 use crate::cluster::bytes;
 
 /// With more than six keys, the sort of etcd changes the order of equal ones.
@@ -21,10 +22,18 @@ const EXPIRY_INTERVAL: u64 = 60;
 
 pub(super) const EXPIRING_LEASE: i64 = 9;
 
+/// A request with its sender.
+#[derive(Clone, Debug)]
+pub(super) struct Step {
+    pub(super) user: User,
+    pub(super) request: Request,
+}
+
 /// Positive revisions count from the start of the program, at which the store has the revision 2 and is compacted.
 #[derive(Clone, Debug)]
 pub(super) enum Request {
     Range(RangeRequest),
+    Stream(RangeRequest),
     Put(PutRequest),
     Delete(DeleteRangeRequest),
     Txn(TxnRequest),
@@ -37,21 +46,25 @@ pub(super) enum Request {
     Leases,
     /// Grants [`EXPIRING_LEASE`], executes the puts, and waits until the lease has expired.
     Expire(TxnRequest),
+    /// Root deletes the user of the step, and lists the remaining leases. The user keeps sending its old token.
+    DeleteUser,
+    /// Root adds the user of the step again if it is deleted, and the user logs in.
+    AddUser,
 }
 
-impl Request {
-    /// Returns the request for a program that starts at this revision.
+impl Step {
+    /// Returns the step for a program that starts at this revision.
     pub(super) fn after_revision(&self, start: i64) -> Self {
-        let mut request = self.clone();
-        let revisions = match &mut request {
-            Self::Range(range) => range_revisions(range),
-            Self::Txn(txn) => txn_revisions(txn),
-            Self::Compact(compact) => vec![&mut compact.revision],
-            Self::Watch(watch) => vec![&mut watch.start_revision],
+        let mut step = self.clone();
+        let revisions = match &mut step.request {
+            Request::Range(range) | Request::Stream(range) => range_revisions(range),
+            Request::Txn(txn) => txn_revisions(txn),
+            Request::Compact(compact) => vec![&mut compact.revision],
+            Request::Watch(watch) => vec![&mut watch.start_revision],
             _ => Vec::new(),
         };
         revisions.into_iter().filter(|it| **it > 0).for_each(|revision| *revision += start - 2);
-        request
+        step
     }
 }
 
@@ -75,22 +88,45 @@ fn txn_revisions(txn: &mut TxnRequest) -> Vec<&mut i64> {
     compared.chain(operations).collect()
 }
 
-pub(super) fn program(number: u64) -> Vec<Request> {
+/// Returns a program in which the `users` take turns.
+pub(super) fn program(number: u64, users: &[User]) -> Vec<Step> {
     let mut random = Generator { rng: Rng::with_seed(number), position: 0 };
     let count = random.rng.usize(5..REQUESTS_MAX);
-    let mut requests: Vec<Request> = (0..count).map(|_| random.request()).collect();
+    let mut steps: Vec<Step> = (0..count).map(|_| random.step(users)).collect();
     if number.is_multiple_of(EXPIRY_INTERVAL) {
         let first = random.rng.usize(..4);
-        let puts = put_all(&KEYS[first..first + 3], EXPIRING_LEASE);
-        requests.insert(random.rng.usize(..count), Request::Expire(puts));
+        let request = Request::Expire(put_all(&KEYS[first..first + 3], EXPIRING_LEASE));
+        steps.insert(random.rng.usize(..count), Step { user: User::Root, request });
     }
-    requests
+    let user = users[random.rng.usize(..users.len())];
+    if user != User::Root && random.one_in(2) {
+        let position = random.rng.usize(count / 2..count);
+        let steps_without_user = random.rng.usize(..=count - position).min(8);
+        steps.insert(position + steps_without_user, Step { user, request: Request::AddUser });
+        steps.insert(position, Step { user, request: Request::DeleteUser });
+    }
+    steps
 }
 
-/// Returns the requests that end each program. They put and delete every key, so that each watch gets a last event.
-pub(super) fn last_requests() -> [Request; 2] {
-    let all = DeleteRangeRequest { key: bytes("a"), range_end: bytes("\0"), prev_kv: true };
-    [Request::Txn(put_all(&KEYS, 0)), Request::Delete(all)]
+/// Returns the steps that end each program. They put and delete every key, so that each watch gets a last event.
+pub(super) fn last_steps() -> [Step; 4] {
+    let (key, range_end) = (bytes("a"), bytes("\0"));
+    let all = DeleteRangeRequest { key: key.clone(), range_end: range_end.clone(), prev_kv: true };
+    // Random ranges rarely have enough keys to show whether the limit applies before the sort.
+    let oldest = RangeRequest {
+        key,
+        range_end,
+        limit: 1,
+        sort_target: sort_target::MOD,
+        ..Default::default()
+    };
+    let steps = [
+        Request::Txn(put_all(&KEYS, 0)),
+        Request::Txn(put_all(&KEYS[..2], 0)),
+        Request::Range(oldest),
+        Request::Delete(all),
+    ];
+    steps.map(|request| Step { user: User::Root, request })
 }
 
 fn put_all(keys: &[&'static [u8]], lease: i64) -> TxnRequest {
@@ -102,10 +138,10 @@ fn put_all(keys: &[&'static [u8]], lease: i64) -> TxnRequest {
 
 /// Returns the program without one of its requests, comparisons or operations. Returns `None` if there is no element with
 /// this number.
-pub(super) fn shorten(program: &[Request], mut element: usize) -> Option<Vec<Request>> {
+pub(super) fn shorten(program: &[Step], mut element: usize) -> Option<Vec<Step>> {
     let mut shorter = program.to_vec();
     let is_removed = remove(&mut shorter, &mut element)
-        || shorter.iter_mut().any(|request| match request {
+        || shorter.iter_mut().any(|step| match &mut step.request {
             Request::Txn(txn) => remove_inside(txn, &mut element),
             _ => false,
         });
@@ -140,14 +176,19 @@ struct Generator {
 }
 
 impl Generator {
+    fn step(&mut self, users: &[User]) -> Step {
+        Step { user: users[self.rng.usize(..users.len())], request: self.request() }
+    }
+
     fn request(&mut self) -> Request {
         self.position += 1;
         let id = self.rng.i64(1..4);
         match self.rng.u8(..60) {
             0..15 => Request::Put(self.put()),
-            15..19 => Request::Delete(self.delete(true)),
-            19..29 => Request::Range(self.range(2)),
-            29..45 => Request::Txn(self.txn(0, true)),
+            15..19 => Request::Delete(self.delete()),
+            19..26 => Request::Range(self.range(2)),
+            26..29 => Request::Stream(self.streamed_range()),
+            29..45 => Request::Txn(self.txn(0)),
             45 | 46 => {
                 Request::Compact(CompactionRequest { revision: self.revision(), physical: false })
             }
@@ -174,24 +215,25 @@ impl Generator {
         }
     }
 
-    fn delete(&mut self, may_be_endless: bool) -> DeleteRangeRequest {
-        let (key, range_end) = (self.key(), self.range_end(may_be_endless));
-        DeleteRangeRequest { key, range_end, prev_kv: self.rng.bool() }
+    fn delete(&mut self) -> DeleteRangeRequest {
+        DeleteRangeRequest {
+            key: self.key(),
+            range_end: self.range_end(),
+            prev_kv: self.rng.bool(),
+        }
     }
 
     /// One in `past` ranges has a revision.
     fn range(&mut self, past: u32) -> RangeRequest {
         let limit = if self.rng.bool() { self.rng.i64(-1..4) } else { 0 };
-        let sort_target = self.rng.i32(0..5);
-        // Without an order, etcd applies the limit before it sorts.
-        let needs_order = limit > 0 && sort_target != sort_target::KEY;
+        let unknown = i32::from(self.one_in(20));
         RangeRequest {
             key: self.key(),
-            range_end: self.range_end(true),
+            range_end: self.range_end(),
             limit,
             revision: self.rare_revision(past),
-            sort_order: self.rng.i32(i32::from(needs_order)..3),
-            sort_target,
+            sort_order: self.rng.i32(0..3 + unknown),
+            sort_target: self.rng.i32(0..5 + unknown),
             serializable: self.one_in(4),
             keys_only: self.one_in(4),
             count_only: self.one_in(8),
@@ -202,13 +244,30 @@ impl Generator {
         }
     }
 
+    /// `RangeStream` refuses most sorts and all filters, so only some ranges have them.
+    fn streamed_range(&mut self) -> RangeRequest {
+        let range = self.range(2);
+        if self.one_in(3) {
+            return range;
+        }
+        let RangeRequest { key, range_end, limit, revision, keys_only, count_only, .. } = range;
+        RangeRequest {
+            key,
+            range_end,
+            limit,
+            revision,
+            keys_only,
+            count_only,
+            ..Default::default()
+        }
+    }
+
     fn watch(&mut self) -> WatchCreateRequest {
         let filters = [watch_filter::NOPUT, watch_filter::NODELETE];
         WatchCreateRequest {
             key: self.valid_key(),
-            range_end: self.range_end(true),
-            // Before 3.6, etcd accepts a negative revision.
-            start_revision: self.rare_revision(3).max(0),
+            range_end: self.range_end(),
+            start_revision: self.rare_revision(3),
             filters: filters.into_iter().filter(|_| self.one_in(5)).collect(),
             prev_kv: self.rng.bool(),
             watch_id: self.rng.i64(0..2),
@@ -216,28 +275,22 @@ impl Generator {
         }
     }
 
-    fn txn(&mut self, depth: u32, may_delete: bool) -> TxnRequest {
+    fn txn(&mut self, depth: u32) -> TxnRequest {
         TxnRequest {
             compare: (0..self.rng.usize(..3)).map(|_| self.comparison()).collect(),
-            success: self.branch(depth, may_delete),
-            failure: self.branch(depth, may_delete),
+            success: self.branch(depth),
+            failure: self.branch(depth),
         }
     }
 
-    /// etcd overlooks that a key is written twice if the delete has no end, or is in a later inner transaction than the put.
-    /// A branch has no such deletes.
-    fn branch(&mut self, depth: u32, may_delete: bool) -> Vec<RequestOp> {
-        let mut may_delete_inside = may_delete;
+    fn branch(&mut self, depth: u32) -> Vec<RequestOp> {
         let mut operations = vec![RequestOp::default(); self.rng.usize(..4)];
         for operation in &mut operations {
             match self.rng.u16(..400) {
                 0 => {}
                 1..140 => operation.request_range = Some(self.range(6)),
-                140..200 if may_delete => operation.request_delete_range = Some(self.delete(false)),
-                200..260 if depth < 3 => {
-                    let may_delete = std::mem::take(&mut may_delete_inside);
-                    operation.request_txn = Some(self.txn(depth + 1, may_delete));
-                }
+                140..200 => operation.request_delete_range = Some(self.delete()),
+                200..280 if depth < 3 => operation.request_txn = Some(self.txn(depth + 1)),
                 _ => operation.request_put = Some(self.put()),
             }
         }
@@ -248,7 +301,7 @@ impl Generator {
         let unknown = i32::from(self.one_in(10));
         let mut compare = Compare {
             key: self.key(),
-            range_end: if self.one_in(3) { self.range_end(true) } else { Bytes::new() },
+            range_end: if self.one_in(3) { self.range_end() } else { Bytes::new() },
             result: self.rng.i32(0..4 + unknown),
             target: self.rng.i32(0..5 + unknown),
             ..Default::default()
@@ -263,11 +316,12 @@ impl Generator {
         compare
     }
 
-    fn range_end(&mut self, may_be_endless: bool) -> Bytes {
+    /// With a key as its end, about every second range is inverted.
+    fn range_end(&mut self) -> Bytes {
         match self.rng.u8(..4) {
             0 => self.key(),
             1 => Bytes::from_static(b"\xff"),
-            2 if may_be_endless => bytes("\0"),
+            2 => bytes("\0"),
             _ => Bytes::new(),
         }
     }

@@ -79,9 +79,8 @@ fn refuse_proxy_command(words: &[String]) -> Result<(), Failure> {
     let Some(command @ ("gateway" | "grpc-proxy")) = words.first().map(String::as_str) else {
         return Ok(());
     };
-    Err(Failure::usage(format!("Remex does not support the command `etcd {command}`")).hint(
-        "give the clients the URLs of the members, or run this command with the program of etcd",
-    ))
+    Err(Failure::usage(format!("Remex does not support the command `etcd {command}`"))
+        .hint("give the clients the URLs of the members"))
 }
 
 /// Returns the four lines that programs expect.

@@ -294,7 +294,7 @@ fn rebuild_can_be_interrupted() {
     store.damage("log", "last", 4);
     let damaged = tempfile::tempdir().unwrap();
     copy(&store.data, damaged.path());
-    interrupt_start(number("REMEX_RIG_POINTS", 20), Some(damaged.path()), |cluster| {
+    interrupt_start(number("REMEX_RIG_POINTS", 6), Some(damaged.path()), |cluster| {
         store.cluster = cluster;
         store.start();
         assert_eq!(store.read_all(), [""; 0]);

@@ -46,7 +46,8 @@ pub struct Options {
     pub checks_new_members: bool,
     /// Whether `MemberList` shows all members to a caller without credentials. `etcdctl --cluster` of 3.5.1 sends none.
     pub has_public_members: bool,
-    /// Whether `/livez` and `/readyz` have the checks and the text of etcd, instead of those of the native API.
+    /// Whether `/livez` and `/readyz` have the checks and the text of etcd, instead of those of the native API. Then, as in etcd,
+    /// any trusted certificate may also read the status, the alarms and the members.
     pub has_own_probes: bool,
 }
 

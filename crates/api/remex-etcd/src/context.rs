@@ -110,6 +110,12 @@ impl Context {
             && self.admin().users().is_some_and(|users| users.is_enabled())
     }
 
+    /// Returns whether the certificate of the caller is enough to read the state of the members, even if it names no user.
+    pub(crate) fn may_probe(&self) -> bool {
+        self.api.options.has_own_probes
+            && matches!(self.call.context().caller, Caller::Certificate(_))
+    }
+
     /// Refuses the request on a learner, as etcd does. Clients then use another member.
     pub(crate) fn check_voter(&self) -> Result<(), Status> {
         if !self.admin().is_learner() {

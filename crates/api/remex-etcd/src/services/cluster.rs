@@ -29,7 +29,9 @@ pub(crate) async fn list(
 ) -> Result<MembersResponse, Status> {
     let is_stranger = context.is_stranger();
     if !is_stranger {
-        context.authorize(Need::User).await?;
+        if !context.may_probe() {
+            context.authorize(Need::User).await?;
+        }
         if request.linearizable {
             context.catch_up(Consistency::Linearizable).await?;
         }

@@ -102,7 +102,8 @@ async fn admit(context: &Context, rpc: &Rpc, needs_leader: bool) -> Result<(), S
         context.confirm_voter().await?;
     }
     if let Some(users) = context.admin().users().filter(|users| users.is_enabled()) {
-        if !rpc.is_public() {
+        let is_probe = rpc.is_for_probes && context.may_probe();
+        if !rpc.is_public() && !is_probe {
             Box::pin(context.authorize(Need::User)).await?;
         }
         context.api.logins.touch(&context.call, users);

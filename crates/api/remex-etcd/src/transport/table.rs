@@ -46,6 +46,8 @@ pub(super) struct Rpc {
     pub(super) access: Access,
     /// Whether a learner serves the call. As in etcd, it refuses most, and clients then use another member.
     pub(super) is_on_learner: bool,
+    /// Whether health checks make the call. etcd allows it with a certificate whose name is no user.
+    pub(super) is_for_probes: bool,
     /// Whether the request can carry values, and so may be as long as the limit of the cluster allows. Others have a small limit.
     pub(super) has_values: bool,
     /// Whether the request is a transaction, whose items (comparisons and operations) need much more memory than their encoding.
@@ -76,6 +78,7 @@ impl Rpc {
             label: Class::OTHER,
             access,
             is_on_learner: false,
+            is_for_probes: false,
             has_values: false,
             has_items: false,
             is_health_check: false,
@@ -123,6 +126,10 @@ impl Rpc {
 
     const fn label(self, label: &'static str) -> Self {
         Self { label, ..self }
+    }
+
+    const fn for_probes(self) -> Self {
+        Self { is_for_probes: true, ..self }
     }
 
     const fn on_learner(self) -> Self {
@@ -225,8 +232,8 @@ pub(super) static RPCS: &[Rpc] = &[
     unary!(MEMBER_LIST, cluster::list, Anyone).label("cluster"),
     unary!(MEMBER_PROMOTE, cluster::promote, Root).label("cluster"),
     // Maintenance.
-    unary!(ALARM, maintenance::alarm, User).label("cluster"),
-    unary!(STATUS, maintenance::status, User).label("node").on_learner(),
+    unary!(ALARM, maintenance::alarm, User).label("cluster").for_probes(),
+    unary!(STATUS, maintenance::status, User).label("node").on_learner().for_probes(),
     unary!(DEFRAGMENT, maintenance::defragment, Root).label("node"),
     unary!(HASH, maintenance::hash, Root).label("node"),
     unary!(HASH_KV, maintenance::hash_kv, Root).label("node"),

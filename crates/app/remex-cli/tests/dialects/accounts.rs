@@ -193,6 +193,7 @@ fn root_with_only_a_certificate_survives_the_move_and_a_restore() {
     let issue = authority(sandbox.path(), "ca");
     issue("server", "server");
     issue("root", "root");
+    issue("probe", "probe");
     let [client, peer, probes] = addresses();
     let own = format!(
         "--initial-advertise-peer-urls=http://{peer} --initial-cluster=default=http://{peer}"
@@ -222,6 +223,10 @@ fn root_with_only_a_certificate_survives_the_move_and_a_restore() {
         wait_until_healthy(sandbox, node, probes);
         assert!(etcdctl(sandbox, "auth status").contains("Status: true"));
         assert_eq!(etcdctl(sandbox, "get a"), "a\n1\n");
+        // The name in this certificate is no user.
+        for line in ["endpoint health --cluster", "endpoint status"] {
+            etcdctl(sandbox, &format!("{line} --cert=probe.crt --key=probe.key"));
+        }
         // As in etcd, the last administrator with a password can go.
         for line in ["user add admin:pw", "user grant-role admin root", "user delete admin"] {
             etcdctl(sandbox, line);

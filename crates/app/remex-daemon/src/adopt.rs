@@ -22,7 +22,8 @@ pub(super) async fn run(adoption: &Adoption, server: &Server) -> Result<Option<F
         let mut config = adoption.first_config(&server.node);
         config.name = config.name.or_else(|| swap.stored_name());
         let ports = open_ports(config, server, etcd).await?;
-        Box::pin(swap.run(&server.node, ports, announce)).await?;
+        // Without `READY`, a script that swaps one machine after the other would never reach the second one.
+        Box::pin(swap.run(&server.node, ports, announce, notify::send_ready)).await?;
     }
     adoption.finish()?;
     Ok(start.lock)
@@ -53,9 +54,8 @@ async fn open_ports(
     Ok(PeerPorts { config, sockets })
 }
 
-/// Logs a line, and shows it as the status of the systemd service. That also ends the start of the service, although the
-/// member has no cluster yet: a script that swaps one machine after the other would otherwise never reach the second one.
+/// Logs a line, and shows it as the status of the systemd service.
 fn announce(text: &str) {
     tracing::info!(target: LOG_TARGET, "{text}");
-    notify::send_ready(text);
+    notify::send_progress(text);
 }

@@ -41,7 +41,7 @@ impl Notifier {
                 () = send_updates(&*admin, String::new()) => {}
             }
             let text = status(&*admin);
-            send_ready(&text);
+            send(&[NotifyState::Ready, NotifyState::Status(&text)]);
             send_updates(&*admin, text).await;
         });
         Self { updates }
@@ -54,9 +54,15 @@ impl Notifier {
     }
 }
 
-/// Reports that the node has started, and what it does or waits for.
-pub(super) fn send_ready(status: &str) {
-    send(&[NotifyState::Ready, NotifyState::Status(&status.replace(['\n', '\r'], " "))]);
+/// Ends the start of the service.
+pub(super) fn send_ready() {
+    send(&[NotifyState::Ready]);
+}
+
+/// Reports a step of a long start. The conversion of a large database must not hit the time limit of the service.
+pub(super) fn send_progress(status: &str) {
+    let status = status.replace(['\n', '\r'], " ");
+    send(&[NotifyState::ExtendTimeoutUsec(u32::MAX), NotifyState::Status(&status)]);
 }
 
 /// Never returns.

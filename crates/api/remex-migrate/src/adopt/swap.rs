@@ -115,12 +115,14 @@ impl<'a> Swap<'a> {
         Some(own.name.clone())
     }
 
-    /// Returns when the data directory in `settings` is complete. `announce` shows each step to the operator.
+    /// Returns when the data directory in `settings` is complete. `announce` shows each step to the operator, and
+    /// `on_missing` runs whenever only the swap of another member can let this one continue.
     pub async fn run(
         self,
         settings: &Config,
         ports: PeerPorts,
         announce: fn(&str),
+        on_missing: fn(),
     ) -> Result<(), Failure> {
         let Self { adoption, origin, state, answers } = self;
         let node = adoption.first_config(settings);
@@ -128,7 +130,7 @@ impl<'a> Swap<'a> {
         let mut adopter = Adopter::open(&ports.config, origin, data, ports.sockets)?;
         let rounds = Rounds { adoption, adopter: &adopter, answers: &answers };
         let own = rounds.convert_meanwhile(&node, state, announce).await?;
-        match rounds.wait(announce).await? {
+        match rounds.wait(announce, on_missing).await? {
             Outcome::Create(founding, comparison) => {
                 record(&adopter, &comparison)?;
                 let creating = in_thread(adoption, &node, move |adoption, node| {
@@ -213,7 +215,7 @@ impl Rounds<'_> {
     }
 
     /// Asks the other members until they have agreed.
-    async fn wait(&self, announce: fn(&str)) -> Result<Outcome, Failure> {
+    async fn wait(&self, announce: fn(&str), on_missing: fn()) -> Result<Outcome, Failure> {
         let mut logged_reason = String::new();
         let mut logged_at = Instant::now();
         // When this node has last seen all voters.
@@ -241,6 +243,7 @@ impl Rounds<'_> {
                     (logged_reason.clone(), SHORT_PAUSE)
                 }
                 Decision::Missing(members) => {
+                    on_missing();
                     let reason = format!(
                         "waiting until all voters run Remex with --adopt: {}; if one cannot start, \
                      start etcd again, and remove that member first; without a quorum, add \

@@ -355,3 +355,24 @@ fn members_that_are_swapped_in_turn_serve_the_newest_data_under_their_ids() {
     members.assert_refused(1, "--adopt", "an earlier adoption");
     members.etcdctl(0, "put /new 1");
 }
+
+#[test]
+#[ignore = "needs etcd"]
+fn swap_reports_ready_when_it_serves_or_needs_the_next_member() {
+    for size in [1, 2] {
+        let mut members = Members::start(size, "");
+        members.write(0, &["put /a 1"]);
+        members.kill(0);
+        let systemd = std::os::unix::net::UnixDatagram::bind(members.path("notify")).unwrap();
+        systemd.set_read_timeout(Some(TEST_TIMEOUT)).unwrap();
+        let mut command = members.sandbox.command(&["as", "etcd"]);
+        command.env("NOTIFY_SOCKET", members.path("notify"));
+        members.launch(0, command, "--adopt");
+        let mut message = [0; 4096];
+        while !message.starts_with(b"READY=1") {
+            systemd.recv(&mut message).unwrap();
+        }
+        let is_serving = std::net::TcpStream::connect(members.addresses[0][0]).is_ok();
+        assert_eq!(is_serving, size == 1);
+    }
+}

@@ -89,6 +89,7 @@ impl Contents {
     /// Returns an error if a node with this data directory would ignore the data in it.
     pub fn check(&self, directory: &Path) -> Result<(), OpenError> {
         let quote = |path: &Path| quoted(&path.to_string_lossy());
+        let inner = directory.join("member/member");
         let (found, remedy) = match self {
             Self::Nothing | Self::Node => return Ok(()),
             Self::Etcd => (
@@ -98,6 +99,14 @@ impl Contents {
                      REMEX_ADOPT=true; to copy it instead, run: remex import --from etcd-snapshot {} \
                      --data-dir NEW",
                     quote(&directory.join("member/snap/db"))
+                ),
+            ),
+            Self::NodeAndEtcd if lookup::exists(&inner.join("snap/db")).unwrap_or(false) => (
+                "has a restore of etcd that is one level too deep",
+                format!(
+                    "to use it, put {} in the place of its parent; to continue with the data of \
+                     Remex, move it away",
+                    quote(&inner)
                 ),
             ),
             Self::NodeAndEtcd => (

@@ -48,7 +48,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--fuzz", type=int, metavar="SECONDS", help="the time for each run of Schemathesis")
     parser.add_argument("--seed", type=int, default=0, help="the first seed of robustness [default: 0]")
     parser.add_argument("--runs", type=int, default=2, help="the seeds of robustness [default: 2]")
-    parser.add_argument("--jobs", type=int, default=3, help="tests that run at the same time [default: 3]")
+    parser.add_argument("--jobs", type=int, default=4, help="tests that run at the same time [default: 4]")
     parser.add_argument(
         "--etcd",
         type=Path,

@@ -1,5 +1,6 @@
 """The test suite of the Python library etcd3, which uses gRPC."""
 
+import os
 import tempfile
 from pathlib import Path
 
@@ -17,6 +18,8 @@ def judge(trial: Trial) -> None:
             ["-p", "dev.acceptance.hypothesis_profile", "tests/test_etcd3.py"],
             PYTHONPATH=str(Path(__file__).parents[3]),
             HYPOTHESIS_STORAGE_DIRECTORY=tempfile.mkdtemp(),
+            # The suite checks a snapshot with a command of etcdctl that later releases lack.
+            PATH=f"{tools.ETCD_3_5}:{os.environ['PATH']}",
             TEST_ETCD_VERSION="v3.7",
         )
     judge_suite(trial, 82, results)

@@ -400,10 +400,13 @@ fn transfer_leadership(cluster: &Cluster, node: usize) {
     assert!(reply.status == 200, "{}", reply.text());
 }
 
-/// Puts new keys through a node until its disk is reported as full. Returns the number of puts.
+/// Puts new keys through a node until its disk is reported as full, and another node leads. Returns the number of puts.
+///
+/// A leader checks its disk once a second. It stays the leader if it has freed some space by then.
 fn fill_until_reported(node: &Node, writer: &mut Writer) -> usize {
+    let leads = || node.get("/v1/status").unwrap().json().unwrap()["role"] == "leader";
     let mut puts = 0;
-    while !is_full(node) {
+    while !is_full(node) || leads() {
         assert!(puts < PUTS_MAX, "the disk is not full after {PUTS_MAX} puts");
         put_keys(node, writer, puts..puts + BETWEEN_CHECKS);
         puts += BETWEEN_CHECKS;

@@ -116,7 +116,8 @@ def dead_leader(cluster: Cluster, _: Trial) -> None:
 def lost_quorum(cluster: Cluster, _: Trial) -> None:
     cluster.find_leader().kill()
     wait_until(NO_LEADER)
-    client = start("etcdctl", tools.ETCD / "etcdctl", f"--endpoints={cluster.urls}", "put", "a", "b")
+    # Unlike etcdctl, curl has no deadline, at which it could cancel the put just before the member fails it.
+    client = start("curl", "curl", "--silent", "--data", '{"key":"YQ=="}', f"{cluster.urls}/v3/kv/put")
     wait_until("etcd_server_proposals_failed_total > 0")
     wait_until(f'grpc_server_handled_total{{grpc_method="Put", grpc_code=~"{FAILURES}"}} > 0')
     kill(client)

@@ -129,7 +129,8 @@ impl Adoption {
         if !lookup::exists(&self.data_dir.join("member").join(DATABASE))? {
             return Ok(());
         }
-        let (outer, inner) = (self.quote("member"), self.quote("member/member"));
+        let outer = self.quote("member");
+        let inner = self.quote("member/member");
         let message = format!("the restore in {inner} is one level too deep; nothing was changed");
         Err(Failure::Refused(message).remedy(format!(
             "to use it, put it in the place of {outer}; to continue with the data of Remex, move it away"

@@ -108,7 +108,7 @@ impl Members {
         let peer = self.options[key].peer;
         let line = format!("member add {key} --peer-urls=http://{peer} {more}");
         let added = self.etcdctl(through, &line);
-        // A new member of etcd exits if it asks one that has not applied the change. This read waits for that.
+        // A new member of etcd exits if it asks a member that has not applied the change. This read waits until it is applied.
         for other in self.running.keys().filter(|other| **other != through) {
             self.list(other);
         }

@@ -2,7 +2,7 @@
 //!
 //! The copy replaces the segments that it has, and the later ones stay. That looks like a lost part of the log. But the
 //! kernel sets the change time of each file that is written, whatever the tool, and a node writes its segments in order. So
-//! the last segment of the copy is the one that has changed after all later ones.
+//! the copy ends with the last segment whose change time is later than that of the newest segment.
 
 use std::fs::{self, File};
 use std::io;
@@ -38,7 +38,7 @@ fn list_segments(log: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(segments)
 }
 
-/// Returns the number of segments up to the last one that has changed after the newest segment.
+/// Returns the number of segments that belong to the copy, or `None` if no segment has changed after the newest segment.
 fn count_overwritten(segments: &[PathBuf]) -> io::Result<Option<usize>> {
     let mut changed = Vec::new();
     for segment in segments {

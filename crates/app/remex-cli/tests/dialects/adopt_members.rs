@@ -199,7 +199,6 @@ fn change_members_and_swap(snapshots: &str) {
     for refused in [
         format!("member add x --learner --peer-urls=http://{unused}"),
         format!("member add x --peer-urls=http://{unused},http://{used}"),
-        format!("member update {b} --peer-urls=http://{used}"),
     ] {
         members.try_etcdctl("a", &refused).unwrap_err();
     }
@@ -222,6 +221,10 @@ fn change_members_and_swap(snapshots: &str) {
     members.options.insert("c", options);
     members.start_etcd("c", snapshots);
     compare(&members, "another name and client URL");
+
+    // This comes after the restart: etcd 3.7 would then list the refused address, and a new member that asks there exits.
+    members.try_etcdctl("a", &format!("member update {b} --peer-urls=http://{used}")).unwrap_err();
+    compare(&members, "refused update");
 
     members.kill("a");
     members.etcdctl("b", &format!("member remove {first:x}"));

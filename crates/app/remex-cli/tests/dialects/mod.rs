@@ -98,6 +98,15 @@ impl Sandbox {
     }
 }
 
+impl Drop for Sandbox {
+    /// The logs disappear with the directory, so a failed test prints their ends.
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            self.processes.iter().for_each(|process| eprintln!("{}", process.logs().tail()));
+        }
+    }
+}
+
 /// Returns an address of this machine beyond loopback.
 pub(crate) fn own_ip() -> IpAddr {
     // Connecting a UDP socket sends nothing, but selects the address of an interface.

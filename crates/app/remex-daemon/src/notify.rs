@@ -5,7 +5,7 @@
 //! is ready only with its cluster, because the units and scripts for etcd rely on that in a rolling restart. The text of
 //! `STATUS=` describes what the node waits for.
 //!
-//! Without `NOTIFY_SOCKET`, nothing is sent. Sockets in the abstract namespace are not supported.
+//! Without `NOTIFY_SOCKET`, nothing is sent.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -81,9 +81,24 @@ async fn send_updates(admin: &dyn Admin, mut sent: String) {
 }
 
 fn send(states: &[NotifyState<'_>]) {
-    if let Err(error) = sd_notify::notify(states) {
+    if let Err(error) = try_send(states) {
         tracing::warn!(target: LOG_TARGET, %error, "cannot send the state of this node to systemd");
     }
+}
+
+fn try_send(states: &[NotifyState<'_>]) -> std::io::Result<()> {
+    // The library would take a name in the abstract namespace for a path.
+    #[cfg(target_os = "linux")]
+    if let Some(name) = std::env::var("NOTIFY_SOCKET").unwrap_or_default().strip_prefix('@') {
+        use std::os::linux::net::SocketAddrExt;
+        use std::os::unix::net::{SocketAddr, UnixDatagram};
+
+        let lines: Vec<String> = states.iter().map(ToString::to_string).collect();
+        let address = SocketAddr::from_abstract_name(name)?;
+        UnixDatagram::unbound()?.send_to_addr(lines.join("\n").as_bytes(), &address)?;
+        return Ok(());
+    }
+    sd_notify::notify(states)
 }
 
 fn status(admin: &dyn Admin) -> String {

@@ -87,3 +87,20 @@ fn waiting_node_notifies_service_manager_that_it_is_ready() {
     assert!(first.contains(waits), "{first:?}");
     manager.stop();
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn socket_in_the_abstract_namespace_gets_the_messages() {
+    use std::os::linux::net::SocketAddrExt;
+
+    let directory = tempfile::tempdir().unwrap();
+    let name = directory.path().to_str().unwrap();
+    let address = std::os::unix::net::SocketAddr::from_abstract_name(name).unwrap();
+    let socket = UnixDatagram::bind_addr(&address).unwrap();
+    socket.set_read_timeout(Some(TEST_TIMEOUT)).unwrap();
+    let variables = [("NOTIFY_SOCKET", &*format!("@{name}"))];
+    let (service, _logs) = launch_node(directory.path(), &[], &variables);
+    let manager = ServiceManager { socket, service, _logs };
+    manager.receive_until("READY=1");
+    manager.stop();
+}

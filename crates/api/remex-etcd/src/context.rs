@@ -112,8 +112,8 @@ impl Context {
 
     /// Returns whether the certificate of the caller is enough to read the state of the members, even if it names no user.
     pub(crate) fn may_probe(&self) -> bool {
-        self.api.options.has_own_probes
-            && matches!(self.call.context().caller, Caller::Certificate(_))
+        let has_token = matches!(self.call.context().caller, Caller::Token(_));
+        self.api.options.has_own_probes && self.connection.has_certificate() && !has_token
     }
 
     /// Refuses the request on a learner, as etcd does. Clients then use another member.

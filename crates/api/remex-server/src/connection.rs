@@ -9,6 +9,7 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use http::Request;
@@ -154,6 +155,7 @@ impl Acceptor {
         let (mut drained, mut is_draining) = (pin!(self.dispatch.server.drained()), false);
         let (mut evicted, mut is_closing) = (pin!(activity.eviction.notified()), false);
         let has_certificate = certificate.is_some();
+        activity.has_certificate.store(has_certificate, Ordering::Relaxed);
         let mut distrusted = pin!(Verified::distrusted(certificate));
         let mut next_check = pin!(tokio::time::sleep(self.head_timeout));
         loop {

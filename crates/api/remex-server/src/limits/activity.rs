@@ -68,6 +68,8 @@ pub(crate) struct Activity {
     is_blocked: AtomicBool,
     /// Whether the client has closed its sending side while a request was in progress.
     has_input_ended: AtomicBool,
+    /// Whether the client has shown a trusted certificate.
+    pub(crate) has_certificate: AtomicBool,
     written_bytes: AtomicU64,
     /// Time from the start of the connection until which its progress counts, in microseconds. See [`Speed`].
     fast_until_us: AtomicU64,
@@ -105,6 +107,7 @@ impl Activity {
             stays_open: AtomicBool::new(false),
             is_blocked: AtomicBool::new(false),
             has_input_ended: AtomicBool::new(false),
+            has_certificate: AtomicBool::new(false),
             written_bytes: AtomicU64::new(0),
             fast_until_us: AtomicU64::new(0),
             waiting_bodies: AtomicUsize::new(0),

@@ -2,6 +2,7 @@
 
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
@@ -31,6 +32,11 @@ pub struct Connection {
 }
 
 impl Connection {
+    /// Returns whether the client has shown a trusted certificate, even if it names no user.
+    pub fn has_certificate(&self) -> bool {
+        self.activity.has_certificate.load(Ordering::Relaxed)
+    }
+
     /// Creates a long response after the earlier ones on this connection are sent, or after a short wait.
     ///
     /// HTTP/2 would mix their frames. All responses would then end late, and the client would need memory for all of them.

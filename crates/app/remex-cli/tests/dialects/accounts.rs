@@ -194,6 +194,7 @@ fn root_with_only_a_certificate_survives_the_move_and_a_restore() {
     issue("server", "server");
     issue("root", "root");
     issue("probe", "probe");
+    issue("nameless", "");
     let [client, peer, probes] = addresses();
     let own = format!(
         "--initial-advertise-peer-urls=http://{peer} --initial-cluster=default=http://{peer}"
@@ -223,9 +224,11 @@ fn root_with_only_a_certificate_survives_the_move_and_a_restore() {
         wait_until_healthy(sandbox, node, probes);
         assert!(etcdctl(sandbox, "auth status").contains("Status: true"));
         assert_eq!(etcdctl(sandbox, "get a"), "a\n1\n");
-        // The name in this certificate is no user.
-        for line in ["endpoint health --cluster", "endpoint status"] {
-            etcdctl(sandbox, &format!("{line} --cert=probe.crt --key=probe.key"));
+        // These certificates name no user.
+        for file in ["probe", "nameless"] {
+            for line in ["endpoint health --cluster", "endpoint status", "auth status"] {
+                etcdctl(sandbox, &format!("{line} --cert={file}.crt --key={file}.key"));
+            }
         }
         // As in etcd, the last administrator with a password can go.
         for line in ["user add admin:pw", "user grant-role admin root", "user delete admin"] {

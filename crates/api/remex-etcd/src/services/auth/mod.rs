@@ -8,10 +8,10 @@ mod user;
 
 use std::sync::Arc;
 
-use remex_model::ErrorCode;
 use remex_model::auth::{
     Name, Need, Permission, RuleChange, Rules, Secret, TokenHash, User, Users,
 };
+use remex_model::{Consistency, ErrorCode};
 
 pub(crate) use self::role::{
     role_add, role_delete, role_get, role_grant_permission, role_list, role_revoke_permission,
@@ -54,9 +54,12 @@ pub(crate) async fn status(
     context: &Context,
     _request: Empty,
 ) -> Result<AuthStatusResponse, Status> {
+    if context.may_probe() {
+        context.catch_up(Consistency::Linearizable).await?;
+    }
     // As in etcd 3.7, a client can ask whether it must log in. It gets the rules of this node, so that strangers cause
     // no work for the leader.
-    let rules = match context.is_stranger() {
+    let rules = match context.is_stranger() || context.may_probe() {
         true => users(context)?.rules(),
         false => current_rules(context, Need::User).await?,
     };

@@ -104,6 +104,10 @@ async fn admit(context: &Context, rpc: &Rpc, needs_leader: bool) -> Result<(), S
     if let Some(users) = context.admin().users().filter(|users| users.is_enabled()) {
         let is_probe = rpc.is_for_probes && context.may_probe();
         if !rpc.is_public() && !is_probe {
+            // `etcdctl endpoint health` reads a key, and takes only this error for a sign of health.
+            if context.may_probe() && context.is_stranger() {
+                return Err(Status::PERMISSION_DENIED);
+            }
             Box::pin(context.authorize(Need::User)).await?;
         }
         context.api.logins.touch(&context.call, users);

@@ -3,6 +3,7 @@
 The conditions have the thresholds of these alerts, with windows of seconds instead of minutes.
 """
 
+import itertools
 import json
 import shlex
 import urllib.parse
@@ -145,7 +146,11 @@ def slow_disk(cluster: Cluster, trial: Trial) -> None:
 
 def nearly_full_quota(cluster: Cluster, _: Trial) -> None:
     leader = cluster.find_leader()
-    while (status := cluster.read_status(leader))["dbSize"] < 0.955 * QUOTA_BYTES:
-        size = min(100_000, (QUOTA_BYTES - status["dbSize"]) // 4)
-        cluster.etcdctl("put", f"filler/{status['header']['revision']}", "x" * size, node=leader)
+    for number in itertools.count():
+        # The members of etcd have different sizes, and the largest one raises the alarm.
+        stored = max(cluster.read_status(node)["dbSize"] for node in cluster.nodes)
+        if stored >= 0.955 * QUOTA_BYTES:
+            break
+        size = min(100_000, (QUOTA_BYTES - stored) // 4)
+        cluster.etcdctl("put", f"filler/{number}", "x" * size, node=leader)
     wait_until(NEARLY_FULL)

@@ -100,6 +100,7 @@ impl Sandbox {
 
 impl Drop for Sandbox {
     /// The logs disappear with the directory, so a failed test prints their ends.
+    #[expect(clippy::print_stderr, reason = "the harness shows this output with the failure")]
     fn drop(&mut self) {
         if std::thread::panicking() {
             self.processes.iter().for_each(|process| eprintln!("{}", process.logs().tail()));
